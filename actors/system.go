@@ -208,6 +208,10 @@ func (s *System) onMembersChanged(c cluster.Change) {
 	}
 	s.reregister(c.Lost)
 	s.tables.MembersChanged(c.New)
+	s.signalGained()
+}
+
+func (s *System) signalGained() {
 	select {
 	case s.gained <- struct{}{}:
 	default: // a signal is already pending
@@ -256,8 +260,8 @@ func (s *System) Owned() shard.Set { return s.node.Owned(s.node.ID) }
 // Hosts reports whether messages for the user's actor are currently handled on this node.
 func (s *System) Hosts(u presence.UserID) bool { return s.node.Towards(u.Shard()) == s.node.ID }
 
-// Gained returns a channel that receives a value when this node may have gained shards. The receiver
-// should Wake the stored users of those shards.
+// Gained returns a channel that receives a value when this node may have gained shards, or a policy has
+// changed. The receiver should Wake the stored users whom that concerns.
 func (s *System) Gained() <-chan struct{} { return s.gained }
 
 // PausedWithin reports whether this process was stopped, or starved of CPU, within the last d.

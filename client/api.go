@@ -69,7 +69,7 @@ func (a *API) Publish(ctx context.Context, s Source) (presence.Version, error) {
 	}
 	body := sourceJSON(s.frame())
 	if err := a.call(ctx, request{method: http.MethodPost, path: "/v1/publish", body: body}, &done); err != nil {
-		return 0, fmt.Errorf("publish %s: %w", body.Source, err)
+		return 0, publishError(body.Source, err)
 	}
 	a.cfg.warnOfRefused(done.Refused)
 	a.cfg.warnOfUnknown(done.Unknown)

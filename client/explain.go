@@ -45,6 +45,7 @@ type ExplainedSource struct {
 	Key        string
 	Kind       string // device, app, calendar, call, preferred, location or note
 	Name       string
+	By         string // the name of the API key with which the source was published; empty for other callers
 	Said       string
 	SaidAt     time.Time
 	Until      time.Time

@@ -22,6 +22,7 @@ type Policy struct {
 	LastSeen       bool                // whether others see Presence.LastActive
 	OptIn          bool                // only users who have agreed are shown
 	MutualHiding   bool                // a user who appears offline, or has not agreed, sees nobody else
+	WithoutDevice  bool                // calls, meetings and focus time are shown for users without a connected device
 	IdleAfter      time.Duration       // inactivity after which Available becomes AvailableIdle
 	AwayAfter      time.Duration       // inactivity after which Available becomes Away
 	Grace          time.Duration       // how long a disconnected device still counts as online
@@ -102,7 +103,7 @@ func (p *Policy) write(fields map[string]any) {
 	if p.History != nil {
 		fields["history"] = presence.FormatDuration(*p.History)
 	}
-	for name, on := range map[string]bool{"optIn": p.OptIn, "mutualHiding": p.MutualHiding} {
+	for name, on := range map[string]bool{"optIn": p.OptIn, "mutualHiding": p.MutualHiding, "withoutDevice": p.WithoutDevice} {
 		if delete(fields, name); on { // released nodes refuse these fields
 			fields[name] = true
 		}

@@ -1,6 +1,9 @@
 package client
 
 import (
+	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"rollcall/messages"
@@ -48,8 +51,16 @@ type Note struct {
 	Duration time.Duration
 }
 
-// Calendar replaces all calendar entries that are stored for the user.
-type Calendar struct{ Entries []Entry }
+// Calendar replaces the entries of one of the user's calendars, and leaves the others as they are. It has at most
+// [presence.MaxEntries] entries.
+//
+// A user has one calendar without a Key, and up to [presence.MaxCalendars] with one; see [presence.CheckCalendarKey].
+// Those are removed when their last entry has ended, and fail with the code "older_member" while a node of the cluster
+// is of a release that has only one calendar.
+type Calendar struct {
+	Entries []Entry
+	Key     string
+}
 
 // Entry is a calendar entry from Start until just before End. Message is the automatic reply of an OutOfOffice entry.
 type Entry struct {
@@ -76,8 +87,8 @@ type Location struct {
 	Duration time.Duration
 }
 
-// Cleared removes a published source. Only the source's type is used, together with the Key of an [App] or [Call], or
-// the Layer of a [Location].
+// Cleared removes a published source. Only the source's type is used, together with the Key of an [App], [Call] or
+// [Calendar], or the Layer of a [Location].
 type Cleared struct{ Source Source }
 
 // For names the user for whom an application publishes a source. A user's token can publish only for that user.
@@ -120,7 +131,22 @@ func (s Calendar) frame() *messages.SourcePublish {
 			Kind: uint32(e.Kind), Start: e.Start.UnixMilli(), End: e.End.UnixMilli(), Message: e.Message,
 		})
 	}
+	if s.Key != "" {
+		return &messages.SourcePublish{Source: keyedCalendar, Key: s.Key, Calendar: c}
+	}
 	return &messages.SourcePublish{Source: "calendar", Calendar: c}
+}
+
+// keyedCalendar is the name under which a calendar with a key is sent. Earlier releases refuse this name. Under the name
+// "calendar" they would ignore the key, and replace the user's calendar without a key.
+const keyedCalendar = "keyedCalendar"
+
+// publishError describes the failure of a publish of the named source.
+func publishError(source string, err error) error {
+	if e, ok := errors.AsType[*Error](err); ok && source == keyedCalendar && strings.HasPrefix(e.Text, "source must be one of") {
+		err = messages.ErrOldMember.With("the node is of an earlier release, which cannot keep a calendar with a key: upgrade all nodes first")
+	}
+	return fmt.Errorf("publish %s: %w", source, err)
 }
 
 func (s Call) frame() *messages.SourcePublish {

@@ -56,6 +56,8 @@ func FromElement(e presence.Element) *Element {
 		m.Value = &Element_Block{&Block{}}
 	case presence.Plan:
 		m.Value = &Element_Block{&Block{Plan: &Plan{Start: v.Start, Status: fromPreferred(v.Status), Note: v.Note}}}
+	case presence.KeyedCalendar:
+		m.Value = &Element_Block{&Block{Calendar: &KeyedCalendar{Entries: FromCalendar(v.Calendar).Entries, Application: v.Application}}}
 	case presence.WorkingHours:
 		m.Value = &Element_Block{&Block{WorkingHours: fromWorkingHours(v)}}
 	case presence.Watch:
@@ -218,7 +220,7 @@ func FromPolicy(p presence.Policy) (*Policy, error) {
 		Federation: uint32(p.Federation), Privacy: p.Privacy,
 		IdleAfterMs: p.Rules.IdleAfter.Milliseconds(), AwayAfterMs: p.Rules.AwayAfter.Milliseconds(),
 		GraceMs: p.Grace.Milliseconds(), ChangeIntervalMs: p.ChangeInterval.Milliseconds(), QuotasJson: quotas,
-		Unseen: p.Rules.Unseen, OptIn: p.Rules.OptIn, Mutual: p.Rules.Mutual,
+		Unseen: p.Rules.Unseen, OptIn: p.Rules.OptIn, Mutual: p.Rules.Mutual, WithoutDevice: p.Rules.WithoutDevice,
 	}
 	if p.History != presence.DefaultHistory {
 		m.HistoryMs = new(p.History.Milliseconds())
@@ -237,7 +239,7 @@ func ToPolicy(m *Policy) (presence.Policy, error) {
 		Privacy: m.GetPrivacy(), Rules: presence.Rules{IdleAfter: ms(m.GetIdleAfterMs()), AwayAfter: ms(m.GetAwayAfterMs()), Unseen: m.GetUnseen()},
 		Grace: ms(m.GetGraceMs()), ChangeInterval: ms(m.GetChangeIntervalMs()), History: presence.DefaultHistory,
 	}
-	p.Rules.OptIn, p.Rules.Mutual = m.GetOptIn(), m.GetMutual()
+	p.Rules.OptIn, p.Rules.Mutual, p.Rules.WithoutDevice = m.GetOptIn(), m.GetMutual(), m.GetWithoutDevice()
 	if m != nil && m.HistoryMs != nil {
 		p.History = ms(*m.HistoryMs)
 	}

@@ -89,7 +89,10 @@ func TestConversionsKeepEveryField(t *testing.T) {
 func TestSettingsAreBlocksToReleasedNodes(t *testing.T) {
 	plan, _ := fields.Vary(presence.Plan{})
 	hours := presence.WorkingHours{Zone: "UTC", Location: time.UTC, Shifts: []presence.Shift{{Day: time.Friday, Start: time.Hour, Length: time.Minute}}}
-	for key, value := range map[presence.Key]presence.Value{presence.PlanKey("a-1"): plan, presence.WorkingHoursKey: hours} {
+	calendar, _ := fields.Vary(presence.KeyedCalendar{})
+	for key, value := range map[presence.Key]presence.Value{
+		presence.PlanKey("a-1"): plan, presence.WorkingHoursKey: hours, presence.KeyedCalendarKey("Work.1"): calendar,
+	} {
 		want := presence.Element{Key: key, Value: value}
 		m := FromElement(want)
 		if got, err := ToElement(m); err != nil || !reflect.DeepEqual(got, want) {

@@ -39,6 +39,7 @@ type Sources struct {
 	At            int64                  `protobuf:"varint,11,opt,name=at,proto3" json:"at,omitempty"`                 // Unix ms
 	Incomplete    bool                   `protobuf:"varint,12,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // other nodes may have more elements
 	OptIn         bool                   `protobuf:"varint,140,opt,name=opt_in,json=optIn,proto3" json:"opt_in,omitempty"`
+	WithoutDevice bool                   `protobuf:"varint,160,opt,name=without_device,json=withoutDevice,proto3" json:"without_device,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +161,13 @@ func (x *Sources) GetIncomplete() bool {
 func (x *Sources) GetOptIn() bool {
 	if x != nil {
 		return x.OptIn
+	}
+	return false
+}
+
+func (x *Sources) GetWithoutDevice() bool {
+	if x != nil {
+		return x.WithoutDevice
 	}
 	return false
 }
@@ -554,7 +562,7 @@ var File_history_proto protoreflect.FileDescriptor
 
 const file_history_proto_rawDesc = "" +
 	"\n" +
-	"\rhistory.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\x8d\x03\n" +
+	"\rhistory.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\xb5\x03\n" +
 	"\aSources\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\rR\achanged\x12\x1a\n" +
@@ -571,7 +579,8 @@ const file_history_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\f \x01(\bR\n" +
 	"incomplete\x12\x16\n" +
-	"\x06opt_in\x18\x8c\x01 \x01(\bR\x05optIn\"J\n" +
+	"\x06opt_in\x18\x8c\x01 \x01(\bR\x05optIn\x12&\n" +
+	"\x0ewithout_device\x18\xa0\x01 \x01(\bR\rwithoutDevice\"J\n" +
 	"\vReadSources\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\tR\x05block\"4\n" +

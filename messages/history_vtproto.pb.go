@@ -49,6 +49,18 @@ func (m *Sources) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.WithoutDevice {
+		i--
+		if m.WithoutDevice {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0xa
+		i--
+		dAtA[i] = 0x80
+	}
 	if m.OptIn {
 		i--
 		if m.OptIn {
@@ -555,6 +567,9 @@ func (m *Sources) SizeVT() (n int) {
 	if m.OptIn {
 		n += 3
 	}
+	if m.WithoutDevice {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1006,6 +1021,26 @@ func (m *Sources) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OptIn = bool(v != 0)
+		case 160:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WithoutDevice", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.WithoutDevice = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -848,11 +848,12 @@ func (x *Location) GetPlaceId() string {
 	return ""
 }
 
-// Block is also the stored form of settings. A released node ignores the fields, and keeps a plain block.
+// Block is also the stored form of settings and keyed calendars. A released node ignores the fields, and keeps a plain block.
 type Block struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Plan          *Plan                  `protobuf:"bytes,140,opt,name=plan,proto3" json:"plan,omitempty"`
 	WorkingHours  *WorkingHours          `protobuf:"bytes,141,opt,name=working_hours,json=workingHours,proto3" json:"working_hours,omitempty"`
+	Calendar      *KeyedCalendar         `protobuf:"bytes,160,opt,name=calendar,proto3" json:"calendar,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -901,6 +902,65 @@ func (x *Block) GetWorkingHours() *WorkingHours {
 	return nil
 }
 
+func (x *Block) GetCalendar() *KeyedCalendar {
+	if x != nil {
+		return x.Calendar
+	}
+	return nil
+}
+
+type KeyedCalendar struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entries       []*CalendarEntry       `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	Application   uint32                 `protobuf:"fixed32,2,opt,name=application,proto3" json:"application,omitempty"` // hash of the publishing application's client id
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyedCalendar) Reset() {
+	*x = KeyedCalendar{}
+	mi := &file_presence_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyedCalendar) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyedCalendar) ProtoMessage() {}
+
+func (x *KeyedCalendar) ProtoReflect() protoreflect.Message {
+	mi := &file_presence_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyedCalendar.ProtoReflect.Descriptor instead.
+func (*KeyedCalendar) Descriptor() ([]byte, []int) {
+	return file_presence_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *KeyedCalendar) GetEntries() []*CalendarEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *KeyedCalendar) GetApplication() uint32 {
+	if x != nil {
+		return x.Application
+	}
+	return 0
+}
+
 type Plan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Start         int64                  `protobuf:"varint,1,opt,name=start,proto3" json:"start,omitempty"` // Unix ms; the end is the element's expiry
@@ -912,7 +972,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_presence_proto_msgTypes[12]
+	mi := &file_presence_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +984,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[12]
+	mi := &file_presence_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +997,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{12}
+	return file_presence_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Plan) GetStart() int64 {
@@ -971,7 +1031,7 @@ type WorkingHours struct {
 
 func (x *WorkingHours) Reset() {
 	*x = WorkingHours{}
-	mi := &file_presence_proto_msgTypes[13]
+	mi := &file_presence_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -983,7 +1043,7 @@ func (x *WorkingHours) String() string {
 func (*WorkingHours) ProtoMessage() {}
 
 func (x *WorkingHours) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[13]
+	mi := &file_presence_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -996,7 +1056,7 @@ func (x *WorkingHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkingHours.ProtoReflect.Descriptor instead.
 func (*WorkingHours) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{13}
+	return file_presence_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WorkingHours) GetZone() string {
@@ -1024,7 +1084,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_presence_proto_msgTypes[14]
+	mi := &file_presence_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1096,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[14]
+	mi := &file_presence_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1109,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{14}
+	return file_presence_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Shift) GetDay() uint32 {
@@ -1083,7 +1143,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_presence_proto_msgTypes[15]
+	mi := &file_presence_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1155,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[15]
+	mi := &file_presence_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1168,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{15}
+	return file_presence_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Watch) GetTargets() []*UserRun {
@@ -1144,7 +1204,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_presence_proto_msgTypes[16]
+	mi := &file_presence_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1156,7 +1216,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[16]
+	mi := &file_presence_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1169,7 +1229,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{16}
+	return file_presence_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Subscription) GetResource() string {
@@ -1266,7 +1326,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_presence_proto_msgTypes[17]
+	mi := &file_presence_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1338,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[17]
+	mi := &file_presence_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1351,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{17}
+	return file_presence_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *State) GetAvailability() uint32 {
@@ -1414,7 +1474,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_presence_proto_msgTypes[18]
+	mi := &file_presence_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1486,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[18]
+	mi := &file_presence_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1499,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{18}
+	return file_presence_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Stored) GetElements() []*Element {
@@ -1489,7 +1549,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_presence_proto_msgTypes[19]
+	mi := &file_presence_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1501,7 +1561,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[19]
+	mi := &file_presence_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1514,7 +1574,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{19}
+	return file_presence_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Change) GetUser() *User {
@@ -1555,13 +1615,14 @@ type Policy struct {
 	HistoryMs        *int64                 `protobuf:"varint,13,opt,name=history_ms,json=historyMs,proto3,oneof" json:"history_ms,omitempty"` // unset means the default
 	OptIn            bool                   `protobuf:"varint,140,opt,name=opt_in,json=optIn,proto3" json:"opt_in,omitempty"`
 	Mutual           bool                   `protobuf:"varint,141,opt,name=mutual,proto3" json:"mutual,omitempty"`
+	WithoutDevice    bool                   `protobuf:"varint,160,opt,name=without_device,json=withoutDevice,proto3" json:"without_device,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_presence_proto_msgTypes[20]
+	mi := &file_presence_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1573,7 +1634,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[20]
+	mi := &file_presence_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1586,7 +1647,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{20}
+	return file_presence_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Policy) GetTenant() []byte {
@@ -1694,6 +1755,13 @@ func (x *Policy) GetMutual() bool {
 	return false
 }
 
+func (x *Policy) GetWithoutDevice() bool {
+	if x != nil {
+		return x.WithoutDevice
+	}
+	return false
+}
+
 var File_presence_proto protoreflect.FileDescriptor
 
 const file_presence_proto_rawDesc = "" +
@@ -1758,10 +1826,14 @@ const file_presence_proto_rawDesc = "" +
 	"\vapplication\x18\x03 \x01(\aR\vapplication\"9\n" +
 	"\bLocation\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\rR\x04type\x12\x19\n" +
-	"\bplace_id\x18\x02 \x01(\tR\aplaceId\"p\n" +
+	"\bplace_id\x18\x02 \x01(\tR\aplaceId\"\xa9\x01\n" +
 	"\x05Block\x12&\n" +
 	"\x04plan\x18\x8c\x01 \x01(\v2\x11.rollcall.v1.PlanR\x04plan\x12?\n" +
-	"\rworking_hours\x18\x8d\x01 \x01(\v2\x19.rollcall.v1.WorkingHoursR\fworkingHours\"`\n" +
+	"\rworking_hours\x18\x8d\x01 \x01(\v2\x19.rollcall.v1.WorkingHoursR\fworkingHours\x127\n" +
+	"\bcalendar\x18\xa0\x01 \x01(\v2\x1a.rollcall.v1.KeyedCalendarR\bcalendar\"g\n" +
+	"\rKeyedCalendar\x124\n" +
+	"\aentries\x18\x01 \x03(\v2\x1a.rollcall.v1.CalendarEntryR\aentries\x12 \n" +
+	"\vapplication\x18\x02 \x01(\aR\vapplication\"`\n" +
 	"\x04Plan\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12.\n" +
 	"\x06status\x18\x02 \x01(\v2\x16.rollcall.v1.PreferredR\x06status\x12\x12\n" +
@@ -1815,7 +1887,7 @@ const file_presence_proto_rawDesc = "" +
 	"\x06Change\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x06R\aversion\"\xc8\x03\n" +
+	"\aversion\x18\x03 \x01(\x06R\aversion\"\xf0\x03\n" +
 	"\x06Policy\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\x10\n" +
@@ -1836,7 +1908,8 @@ const file_presence_proto_rawDesc = "" +
 	"\n" +
 	"history_ms\x18\r \x01(\x03H\x00R\thistoryMs\x88\x01\x01\x12\x16\n" +
 	"\x06opt_in\x18\x8c\x01 \x01(\bR\x05optIn\x12\x17\n" +
-	"\x06mutual\x18\x8d\x01 \x01(\bR\x06mutualB\r\n" +
+	"\x06mutual\x18\x8d\x01 \x01(\bR\x06mutual\x12&\n" +
+	"\x0ewithout_device\x18\xa0\x01 \x01(\bR\rwithoutDeviceB\r\n" +
 	"\v_history_msB\x13Z\x11rollcall/messagesb\x06proto3"
 
 var (
@@ -1851,7 +1924,7 @@ func file_presence_proto_rawDescGZIP() []byte {
 	return file_presence_proto_rawDescData
 }
 
-var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_presence_proto_goTypes = []any{
 	(*WriteStamp)(nil),    // 0: rollcall.v1.WriteStamp
 	(*User)(nil),          // 1: rollcall.v1.User
@@ -1865,15 +1938,16 @@ var file_presence_proto_goTypes = []any{
 	(*Call)(nil),          // 9: rollcall.v1.Call
 	(*Location)(nil),      // 10: rollcall.v1.Location
 	(*Block)(nil),         // 11: rollcall.v1.Block
-	(*Plan)(nil),          // 12: rollcall.v1.Plan
-	(*WorkingHours)(nil),  // 13: rollcall.v1.WorkingHours
-	(*Shift)(nil),         // 14: rollcall.v1.Shift
-	(*Watch)(nil),         // 15: rollcall.v1.Watch
-	(*Subscription)(nil),  // 16: rollcall.v1.Subscription
-	(*State)(nil),         // 17: rollcall.v1.State
-	(*Stored)(nil),        // 18: rollcall.v1.Stored
-	(*Change)(nil),        // 19: rollcall.v1.Change
-	(*Policy)(nil),        // 20: rollcall.v1.Policy
+	(*KeyedCalendar)(nil), // 12: rollcall.v1.KeyedCalendar
+	(*Plan)(nil),          // 13: rollcall.v1.Plan
+	(*WorkingHours)(nil),  // 14: rollcall.v1.WorkingHours
+	(*Shift)(nil),         // 15: rollcall.v1.Shift
+	(*Watch)(nil),         // 16: rollcall.v1.Watch
+	(*Subscription)(nil),  // 17: rollcall.v1.Subscription
+	(*State)(nil),         // 18: rollcall.v1.State
+	(*Stored)(nil),        // 19: rollcall.v1.Stored
+	(*Change)(nil),        // 20: rollcall.v1.Change
+	(*Policy)(nil),        // 21: rollcall.v1.Policy
 }
 var file_presence_proto_depIdxs = []int32{
 	4,  // 0: rollcall.v1.Element.session:type_name -> rollcall.v1.Session
@@ -1883,25 +1957,27 @@ var file_presence_proto_depIdxs = []int32{
 	9,  // 4: rollcall.v1.Element.call:type_name -> rollcall.v1.Call
 	10, // 5: rollcall.v1.Element.location:type_name -> rollcall.v1.Location
 	11, // 6: rollcall.v1.Element.block:type_name -> rollcall.v1.Block
-	15, // 7: rollcall.v1.Element.watch:type_name -> rollcall.v1.Watch
+	16, // 7: rollcall.v1.Element.watch:type_name -> rollcall.v1.Watch
 	8,  // 8: rollcall.v1.Calendar.entries:type_name -> rollcall.v1.CalendarEntry
-	12, // 9: rollcall.v1.Block.plan:type_name -> rollcall.v1.Plan
-	13, // 10: rollcall.v1.Block.working_hours:type_name -> rollcall.v1.WorkingHours
-	5,  // 11: rollcall.v1.Plan.status:type_name -> rollcall.v1.Preferred
-	14, // 12: rollcall.v1.WorkingHours.shifts:type_name -> rollcall.v1.Shift
-	2,  // 13: rollcall.v1.Watch.targets:type_name -> rollcall.v1.UserRun
-	16, // 14: rollcall.v1.Watch.subscription:type_name -> rollcall.v1.Subscription
-	6,  // 15: rollcall.v1.State.note:type_name -> rollcall.v1.Note
-	10, // 16: rollcall.v1.State.location:type_name -> rollcall.v1.Location
-	3,  // 17: rollcall.v1.Stored.elements:type_name -> rollcall.v1.Element
-	17, // 18: rollcall.v1.Stored.state:type_name -> rollcall.v1.State
-	1,  // 19: rollcall.v1.Change.user:type_name -> rollcall.v1.User
-	17, // 20: rollcall.v1.Change.state:type_name -> rollcall.v1.State
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	13, // 9: rollcall.v1.Block.plan:type_name -> rollcall.v1.Plan
+	14, // 10: rollcall.v1.Block.working_hours:type_name -> rollcall.v1.WorkingHours
+	12, // 11: rollcall.v1.Block.calendar:type_name -> rollcall.v1.KeyedCalendar
+	8,  // 12: rollcall.v1.KeyedCalendar.entries:type_name -> rollcall.v1.CalendarEntry
+	5,  // 13: rollcall.v1.Plan.status:type_name -> rollcall.v1.Preferred
+	15, // 14: rollcall.v1.WorkingHours.shifts:type_name -> rollcall.v1.Shift
+	2,  // 15: rollcall.v1.Watch.targets:type_name -> rollcall.v1.UserRun
+	17, // 16: rollcall.v1.Watch.subscription:type_name -> rollcall.v1.Subscription
+	6,  // 17: rollcall.v1.State.note:type_name -> rollcall.v1.Note
+	10, // 18: rollcall.v1.State.location:type_name -> rollcall.v1.Location
+	3,  // 19: rollcall.v1.Stored.elements:type_name -> rollcall.v1.Element
+	18, // 20: rollcall.v1.Stored.state:type_name -> rollcall.v1.State
+	1,  // 21: rollcall.v1.Change.user:type_name -> rollcall.v1.User
+	18, // 22: rollcall.v1.Change.state:type_name -> rollcall.v1.State
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_presence_proto_init() }
@@ -1919,14 +1995,14 @@ func file_presence_proto_init() {
 		(*Element_Block)(nil),
 		(*Element_Watch)(nil),
 	}
-	file_presence_proto_msgTypes[20].OneofWrappers = []any{}
+	file_presence_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_presence_proto_rawDesc), len(file_presence_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -17,10 +17,13 @@ func toPreferred(m *Preferred) presence.Preferred {
 	}
 }
 
-// toBlock returns the setting that m holds, or a plain block.
+// toBlock returns the setting or keyed calendar that m holds, or a plain block.
 func toBlock(m *Block) presence.Value {
 	if p := m.GetPlan(); p != nil {
 		return presence.Plan{Start: p.Start, Status: toPreferred(p.Status), Note: p.Note}
+	}
+	if c := m.GetCalendar(); c != nil {
+		return presence.KeyedCalendar{Calendar: ToCalendar(&Calendar{Entries: c.Entries}), Application: c.Application}
 	}
 	if m.GetWorkingHours() == nil {
 		return presence.Block{}

@@ -169,6 +169,12 @@ func (s *Store) WakeupsIn(ctx context.Context, shards *shard.Set, each func(pres
 	return s.users.Wakeups(ctx, shards, each)
 }
 
+// CallsAndCalendarsIn passes to the callback every user of the tenants who has a live call or a calendar, and whose
+// shard is one of the given ones. It may pass a user several times, and stops like Wakeups.
+func (s *Store) CallsAndCalendarsIn(ctx context.Context, shards *shard.Set, tenants []presence.TenantID, each func(presence.UserID) error) error {
+	return s.users.CallsAndCalendars(ctx, shards, tenants, each)
+}
+
 // Copy returns a user's state and all elements, sorted by key. The bool reports whether anything is stored for u.
 func (s *Store) Copy(u presence.UserID) (Commit, bool, error) { return s.users.Copy(u) }
 

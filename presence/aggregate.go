@@ -78,6 +78,7 @@ type Rules struct {
 	Unseen               bool // hide the "last seen" time of all users
 	OptIn                bool // a user is PresenceUnknown until the record has [AgreedKey]
 	Mutual               bool // a user who appears offline, or has not agreed to be shown, sees nobody else
+	WithoutDevice        bool // calls, meetings and focus time are shown for a user who has no session
 }
 
 // DefaultRules are the fade times that Microsoft Graph documents for setPresence.
@@ -115,8 +116,9 @@ func AggregateAfter(r *Record, now time.Time, rules Rules, last State) (s State,
 // blocks, of which there may be many.
 type view struct {
 	sessions, calls, locations []Element
-	settings                   []Element // including the plans
-	preferred, note, calendar  Element
+	settings                   []Element // including the plans and the keyed calendars
+	preferred, note            Element
+	calendars                  calendars
 	hours                      WorkingHours
 	agreed                     bool
 	rules                      Rules
@@ -133,8 +135,8 @@ type view struct {
 	meeting       stretch
 	focus         stretch
 	outOfOffice   stretch
-	comingReplies []Entry
-	replies       []*Entry // running entries that have an automatic reply; the last one is shown
+	comingReplies cursor
+	replies       []reply // running entries that have an automatic reply; the last one is shown
 }
 
 func (v *view) read(r *Record, now time.Time, rules Rules, last State) {
@@ -142,31 +144,23 @@ func (v *view) read(r *Record, now time.Time, rules Rules, last State) {
 	v.sessions, v.calls, v.locations = r.Kind(KindSession), r.Kind(KindCall), r.Kind(KindLocation)
 	v.preferred, _ = r.Get(PreferredKey)
 	v.note, _ = r.Get(NoteKey)
-	v.calendar, _ = r.Get(CalendarKey)
+	calendar, _ := r.Get(CalendarKey)
+	v.calendars.add(&calendar, v.ms)
 	v.unseen = v.rules.Unseen || r.Has(LastSeenKey)
 	if v.settings = r.Settings(); len(v.settings) > 0 {
 		hours, _ := r.Get(WorkingHoursKey)
 		v.hours, _ = hours.Value.(WorkingHours)
 		v.agreed = r.Has(AgreedKey)
+		for i := range v.settings {
+			v.calendars.add(&v.settings[i], v.ms)
+		}
 	}
 	v.devices.until, v.call.until = math.MinInt64, math.MinInt64
-	c, _ := v.calendar.Value.(Calendar)
-	entries := c.sorted().Entries
-	v.meeting, v.focus, v.outOfOffice = stretchOf(Meeting, entries), stretchOf(Focus, entries), stretchOf(OutOfOffice, entries)
-	v.comingReplies = entries
+	v.meeting, v.focus, v.outOfOffice = stretchOf(Meeting), stretchOf(Focus), stretchOf(OutOfOffice)
 }
 
 // holds records that the state may change at the given time, by lowering v.until.
 func (v *view) holds(until int64) { v.until = min(v.until, until) }
-
-// live reports whether e is live at v.ms. If it is, live records its expiry as a time at which the state may change.
-func (v *view) live(e *Element) bool {
-	if !e.liveAt(v.ms) {
-		return false
-	}
-	v.holds(end(e.Expires))
-	return true
-}
 
 func (v *view) state() State {
 	if v.rules.OptIn && !v.agreed {
@@ -191,7 +185,7 @@ func (v *view) all() State {
 	v.until = math.MaxInt64
 	s.Note, _ = v.currentNote()
 	v.fillLocation(&s)
-	planned := v.live(&v.calendar)
+	planned := v.calendars.n > 0
 	if planned {
 		s.OutOfOffice, s.OutOfOfficeMessage = v.runs(&v.outOfOffice), v.reply()
 	}
@@ -203,6 +197,9 @@ func (v *view) all() State {
 		s.Availability, s.Activity, v.rule = Offline, ActOffline, RuleNoSession
 		if s.OutOfOffice {
 			s.Activity = ActOutOfOffice
+		}
+		if v.rules.WithoutDevice {
+			v.fillWithoutDevice(&s)
 		}
 		return s
 	}
@@ -226,8 +223,32 @@ func (v *view) all() State {
 	return s
 }
 
+// fillWithoutDevice changes s, the Offline state of a user without a session, if a call, a meeting or focus time is
+// running. Meetings and focus time do not count while the user is out of office, because series of them go on during a
+// leave. A chosen status still hides the others, but nobody is shown Available without a device.
+func (v *view) fillWithoutDevice(s *State) {
+	best := v.busier(noSession, v.calendars.n > 0 && !s.OutOfOffice)
+	if best == noSession {
+		v.rule = RuleNoSession
+		return
+	}
+	switch p, e := v.chosen(); {
+	case e == nil:
+	case p.Availability == Offline || p.Availability == Available:
+		v.rule = RuleNoSession
+		return
+	default:
+		s.Forced, s.ForcedUntil = true, e.Expires
+		best, v.rule = pair{p.Availability, p.Activity}, RulePreferred
+	}
+	s.Availability, s.Activity = best.availability, best.activity
+}
+
+// noSession is the status that the sessions of a user without any show. Every call and meeting ranks higher.
+var noSession pair
+
 // busier returns the highest-ranked status among the argument best, the running calls and the running calendar entries.
-// The argument planned is true if the user has a live calendar.
+// The calendars are read only if the argument planned is true.
 func (v *view) busier(best pair, planned bool) pair {
 	meeting := best.inMeeting()
 	v.rule = RuleSession
@@ -253,9 +274,9 @@ func (v *view) busier(best pair, planned bool) pair {
 var focusing = pair{DoNotDisturb, ActFocusing}
 
 // inMeeting returns the status shown during a meeting if the user's sessions show p. Its availability is BusyIdle if
-// the user is inactive on all devices.
+// the user has devices and is inactive on all of them.
 func (p pair) inMeeting() pair {
-	if p.availability == Available || p.availability == Busy || p.availability == DoNotDisturb {
+	if p == noSession || p.availability == Available || p.availability == Busy || p.availability == DoNotDisturb {
 		return pair{Busy, ActInAMeeting}
 	}
 	return pair{BusyIdle, ActInAMeeting}
@@ -421,91 +442,4 @@ func (c Call) pair() pair {
 		return pair{Busy, ActInAConferenceCall}
 	}
 	return pair{Busy, ActInACall}
-}
-
-// sorted returns c with its entries ordered by start time. It copies the entries only if they are out of order.
-func (c Calendar) sorted() Calendar {
-	order := func(a, b *Entry) int {
-		if a.Start != b.Start {
-			return cmp.Compare(a.Start, b.Start)
-		}
-		return compareEntries(*a, *b)
-	}
-	for i := 1; i < len(c.Entries); i++ {
-		if order(&c.Entries[i-1], &c.Entries[i]) > 0 {
-			entries := slices.Clone(c.Entries)
-			slices.SortFunc(entries, func(a, b Entry) int { return order(&a, &b) })
-			return Calendar{entries}
-		}
-	}
-	return c
-}
-
-// stretch is an unbroken period covered by calendar entries of one kind. It is the current period, or the next one if
-// no entry is running.
-type stretch struct {
-	kind        EntryKind
-	from, until int64
-	rest        []Entry // the entries after this period, sorted
-}
-
-func stretchOf(kind EntryKind, entries []Entry) stretch {
-	return stretch{kind: kind, until: math.MinInt64, rest: entries}
-}
-
-// runs advances s to v.ms and reports whether an entry is running at that time.
-func (v *view) runs(s *stretch) bool {
-	for v.ms >= s.until && len(s.rest) > 0 {
-		s.next()
-	}
-	switch {
-	case v.ms >= s.until:
-		return false
-	case v.ms < s.from:
-		v.holds(s.from)
-		return false
-	}
-	v.holds(s.until)
-	return true
-}
-
-func (s *stretch) next() {
-	found := false
-	for i := range s.rest {
-		e := &s.rest[i]
-		switch {
-		case e.Kind != s.kind || e.Start >= e.End:
-		case !found:
-			s.from, s.until, found = e.Start, e.End, true
-		case e.Start > s.until:
-			s.rest = s.rest[i:]
-			return
-		default:
-			s.until = max(s.until, e.End)
-		}
-	}
-	s.rest = nil
-}
-
-// reply returns the automatic reply of the running out-of-office entry that started last, or "" if none has one.
-func (v *view) reply() string {
-	for ; len(v.comingReplies) > 0; v.comingReplies = v.comingReplies[1:] {
-		e := &v.comingReplies[0]
-		if e.Kind != OutOfOffice || e.Message == "" || e.End <= v.ms || e.End <= e.Start {
-			continue
-		}
-		if e.Start > v.ms {
-			v.holds(e.Start)
-			break
-		}
-		v.replies = append(v.replies, e)
-	}
-	for n := len(v.replies); n > 0; n-- {
-		if e := v.replies[n-1]; e.End > v.ms {
-			v.holds(e.End)
-			return e.Message
-		}
-		v.replies = v.replies[:n-1]
-	}
-	return ""
 }

@@ -3,6 +3,7 @@ package presence
 import (
 	"fmt"
 	"runtime"
+	"strconv"
 	"testing"
 	"time"
 )
@@ -47,6 +48,19 @@ func BenchmarkAggregate(b *testing.B) {
 
 // BenchmarkEveryLimit reports the cost of a user at every limit, relative to a typical user. Both are measured
 // alternately and the fastest runs are compared, so the ratio holds on a busy machine too.
+// BenchmarkCalendars measures a user with one device and several calendars, each with 60 meetings in two weeks.
+func BenchmarkCalendars(b *testing.B) {
+	for _, n := range []int{1, 2, MaxCalendars} {
+		b.Run(strconv.Itoa(n), func(b *testing.B) {
+			r, now := userWithCalendars(n)
+			b.ReportAllocs()
+			for b.Loop() {
+				Aggregate(&r, now, DefaultRules)
+			}
+		})
+	}
+}
+
 func BenchmarkEveryLimit(b *testing.B) {
 	took := func(r *Record) time.Duration {
 		began := time.Now()

@@ -45,6 +45,10 @@ func checked(m Mutation, ms int64) (Element, error) {
 		}
 		v.Expiry = e.Expires
 		e.Value = v
+	case KeyedCalendar:
+		if m.Expires == 0 {
+			return e, fmt.Errorf("a calendar with a key needs an expiry: %w", ErrDuration)
+		}
 	case Plan:
 		if e.Expires <= v.Start {
 			return e, fmt.Errorf("a plan must end after its start: %w", ErrDuration)
@@ -54,8 +58,11 @@ func checked(m Mutation, ms int64) (Element, error) {
 		return e, fmt.Errorf("%s expires in the past: %w", m.Key, ErrDuration)
 	}
 	err := checkValue(e.Value)
-	if c, ok := e.Value.(Calendar); ok {
+	switch c := e.Value.(type) {
+	case Calendar:
 		e.Value = c.sorted()
+	case KeyedCalendar:
+		e.Value = KeyedCalendar{c.sorted(), c.Application}
 	}
 	return e, err
 }
@@ -98,6 +105,10 @@ func checkKey(k Key, v Value) error {
 	case Plan:
 		if id, ok := k.PlanID(); ok {
 			return CheckPlanID(id)
+		}
+	case KeyedCalendar:
+		if id, ok := k.CalendarID(); ok {
+			return CheckCalendarKey(id)
 		}
 	case WorkingHours:
 		if k == WorkingHoursKey {
@@ -146,6 +157,8 @@ func checkValue(value Value) error {
 	case Plan:
 		return v.check()
 	case WorkingHours:
+		return v.check()
+	case KeyedCalendar:
 		return v.check()
 	case Calendar:
 		return checkEntries(v.Entries)

@@ -14,6 +14,7 @@ var different = []Value{
 	Note{}, Note{Content: "x"}, Note{Pinned: true}, Note{Published: 1}, Note{Expiry: 1},
 	Calendar{}, Calendar{[]Entry{{}}}, Calendar{[]Entry{{}, {}}}, Calendar{[]Entry{{Kind: Focus}}}, Calendar{[]Entry{{Start: 1}}},
 	Calendar{[]Entry{{End: 1}}}, Calendar{[]Entry{{Message: "x"}}}, Calendar{[]Entry{{}, {Start: 1}}},
+	KeyedCalendar{}, KeyedCalendar{Calendar: Calendar{[]Entry{{}}}}, KeyedCalendar{Application: 1},
 	Call{}, Call{Parties: 1}, Call{Presenting: true},
 	Location{}, Location{Type: LocationOffice}, Location{PlaceID: "x"},
 	Block{},

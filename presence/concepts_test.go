@@ -98,11 +98,27 @@ func TestConceptsPagePrivacy(t *testing.T) {
 	for _, row := range conceptsTable(t, "policy") {
 		var alice conceptsUser
 		now, rules := clockTime(t, "09:00"), presence.DefaultRules
+		rules.WithoutDevice = strings.Contains(row[0], "withoutDevice")
 		rules.OptIn, rules.Mutual = strings.Contains(row[0], "optIn"), strings.Contains(row[0], "mutualHiding")
 		alice.publish(t, row[1], now)
 		state, _ := presence.Aggregate(&alice.record, now, rules)
 		if got := stateText(state.Public()); got != row[2] || state.Hiding != (row[3] == "no") {
 			t.Errorf("%q: got %s, hiding %t", row, got, state.Hiding)
+		}
+	}
+}
+
+func TestConceptsPageWithoutDevice(t *testing.T) {
+	for _, row := range conceptsTable(t, "her sources, without a device") {
+		var alice conceptsUser
+		now, rules := clockTime(t, "09:00"), presence.DefaultRules
+		alice.publish(t, row[0], now)
+		for _, want := range row[1:3] {
+			state, _ := presence.Aggregate(&alice.record, now, rules)
+			if got := stateText(state.Public()); got != want || state.Device != presence.DeviceUnknown {
+				t.Errorf("%s, %+v: got %s on %s, the page has %s", row[0], rules, got, state.Device, want)
+			}
+			rules.WithoutDevice = true
 		}
 	}
 }

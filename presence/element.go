@@ -93,8 +93,9 @@ func (l Layer) String() string {
 	return "invalid"
 }
 
-// Value is the content of an element. It is one of [Session], [Preferred], [Note], [Calendar], [Call], [Location],
-// [Block], [Watch], [Plan] and [WorkingHours], never a pointer. A value, including its slices, must not be modified once it is in a record.
+// Value is the content of an element. It is one of [Session], [Preferred], [Note], [Calendar], [KeyedCalendar],
+// [Call], [Location], [Block], [Watch], [Plan] and [WorkingHours], never a pointer. A value, including its slices, must
+// not be modified once it is in a record.
 type Value interface{ value() }
 
 // Session is one live client or application of the user.
@@ -110,7 +111,7 @@ type Session struct {
 }
 
 // Preferred is the presence that the user has chosen. It overrides sessions, calls and the calendar, but is shown only
-// while the user has a live session.
+// while the user has a live session, or in place of a call or meeting under [Rules.WithoutDevice].
 type Preferred struct {
 	Availability Availability
 	Activity     Activity
@@ -357,6 +358,8 @@ func compareValues(a, b Value) int {
 		return compareNotes(a, b.(Note))
 	case Calendar:
 		return slices.CompareFunc(a.Entries, b.(Calendar).Entries, compareEntries)
+	case KeyedCalendar:
+		return compareKeyedCalendars(a, b.(KeyedCalendar))
 	case Call:
 		o := b.(Call)
 		return cmp.Or(
@@ -394,6 +397,8 @@ func typeRank(v Value) int {
 		return 9
 	case WorkingHours:
 		return 10
+	case KeyedCalendar:
+		return 11
 	}
 	return 0
 }

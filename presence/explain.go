@@ -39,7 +39,7 @@ var outcomeNames = []string{"won", "lost", "shown", "upcoming", "ended"}
 // String returns the name that is used on the wire.
 func (o Outcome) String() string { return name(outcomeNames, uint8(o)) }
 
-// Input is one source of a presence: an element, or one entry of the calendar.
+// Input is one source of a presence: an element, or one entry of a calendar.
 type Input struct {
 	Element
 	Entry        Entry
@@ -67,10 +67,10 @@ func Explain(r *Record, now time.Time, rules Rules, last State) Explanation {
 	}
 	for _, e := range r.Elements() {
 		_, planned := e.Value.(Plan)
-		if kind, _ := e.Key.Split(); kind == KindBlock && !planned || kind == KindWatch {
+		c, ok := CalendarOf(e.Value)
+		if kind, _ := e.Key.Split(); kind == KindBlock && !planned && !ok || kind == KindWatch {
 			continue
 		}
-		c, ok := e.Value.(Calendar)
 		if !ok || !e.liveAt(v.ms) {
 			x.add(v.input(e, &x.State))
 			continue

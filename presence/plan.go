@@ -134,7 +134,7 @@ func (r *Record) FreeAt(s State, now time.Time) int64 {
 			until = e.Expires
 		}
 		for _, busy := range [...]*stretch{&v.meeting, &v.focus} {
-			if v.calendar.liveAt(v.ms) && v.runs(busy) {
+			if v.runs(busy) {
 				until = max(until, busy.until)
 			}
 		}

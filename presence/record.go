@@ -248,14 +248,7 @@ func (s Session) known() int64 { return cmp.Or(s.Known, s.LastActive) }
 
 // LastUsed returns the latest reported activity on any device, in Unix milliseconds. It includes sessions that have
 // expired but are not yet cleared.
-func (r *Record) LastUsed() (ms int64) {
-	for _, e := range r.Kind(KindSession) {
-		if s, ok := e.Value.(Session); ok {
-			ms = max(ms, s.known())
-		}
-	}
-	return ms
-}
+func (r *Record) LastUsed() (ms int64) { return r.LastUsedAs(State{Device: App}) }
 
 // lastSeen returns the "last seen" time to show if the user is offline, given the previously shown state. If the user
 // was already shown as offline, the time does not change: devices may have been connected while the user chose to
@@ -267,7 +260,18 @@ func (r *Record) lastSeen(last State) int64 {
 	case Offline:
 		return last.Public().LastActive
 	}
-	return max(last.LastActive, r.LastUsed())
+	return max(last.LastActive, r.LastUsedAs(last))
+}
+
+// LastUsedAs is like [Record.LastUsed] for a user whose state is shown. If that state has no device, it leaves out the
+// sessions of applications. They have expired, and may have been used while the user chose to appear offline.
+func (r *Record) LastUsedAs(shown State) (ms int64) {
+	for _, e := range r.Kind(KindSession) {
+		if s, ok := e.Value.(Session); ok && (s.Device != App || shown.Device != DeviceUnknown) {
+			ms = max(ms, s.known())
+		}
+	}
+	return ms
 }
 
 // Limits that keep a record small, however many ids applications use. Each applies to sessions and to calls separately.

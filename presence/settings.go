@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A user's settings and plans are stored as blocks of reserved users. Released nodes refuse elements of any other new
+// A user's settings, plans and keyed calendars are stored as blocks of reserved users. Released nodes refuse elements of any other new
 // kind, but they store and replicate these, and can open a data directory that has them.
 
 // The keys of the settings that occur only once.
@@ -23,7 +23,7 @@ func settingKey(name string) Key {
 	return BlockKey(UserID{Tenant: reservedTenant, MRI: "8:setting:" + name})
 }
 
-// Setting reports whether k names one of these settings or a plan. [LastSeenKey] is older, and not among them.
+// Setting reports whether k names one of these settings, a plan or a keyed calendar. [LastSeenKey] is older, and not among them.
 func (k Key) Setting() bool { return strings.HasPrefix(string(k), settingPrefix) }
 
 // Settings returns the part of [Record.Elements] for which [Key.Setting] is true. It does not allocate.

@@ -165,7 +165,7 @@ func newSnapshot(m *messages.Sources) *snapshot {
 		at: timeOf(m.At), state: messages.ToState(m.State), version: presence.Version(m.Version), previous: presence.Version(m.Previous), message: m,
 		rules: presence.Rules{
 			IdleAfter: time.Duration(m.IdleAfterMs) * time.Millisecond, AwayAfter: time.Duration(m.AwayAfterMs) * time.Millisecond, Unseen: m.Unseen,
-			OptIn: m.OptIn,
+			OptIn: m.OptIn, WithoutDevice: m.WithoutDevice,
 		},
 	}
 	for i, x := range m.Elements {

@@ -21,6 +21,7 @@ type Question struct {
 	Zone   *time.Location // time zone for the times in the report's sentences
 
 	NodeName     func(id string) string
+	KeyName      func(application uint32) string                                   // returns the name of the API key with that presence.Application, or ""; may be nil
 	ChangePolicy func(p presence.Policy, settings string) (presence.Policy, error) // applies the settings of a "policy" entry of If
 }
 
@@ -49,6 +50,7 @@ type Source struct {
 	Key        string    `json:"key"`
 	Kind       string    `json:"kind"`
 	Name       string    `json:"name"`
+	By         string    `json:"by,omitempty"`
 	Said       string    `json:"said"`
 	SaidAt     time.Time `json:"saidAt"`
 	Until      time.Time `json:"until,omitzero"`
@@ -238,12 +240,12 @@ func (b *builder) suppose(text string) (err error) {
 func (b *builder) without(source string) error {
 	var others []string
 	dropped := b.moment.record.Drop(func(e presence.Element) bool {
-		kind, id := e.Key.Split()
-		if kind == presence.KindBlock && !isPlan(e.Key) || !e.Live(b.moment.at) {
+		if sourceKind(e.Key) == presence.KindBlock || !e.Live(b.moment.at) {
 			return false
 		}
+		id := sourceID(e.Key)
 		s, _ := e.Value.(presence.Session)
-		for _, name := range []string{string(e.Key), strings.TrimPrefix(id, "@"), sourceKind(e.Key), sourceName(e), deviceNames[s.Device]} {
+		for _, name := range []string{string(e.Key), sourceKind(e.Key) + "/" + id, strings.TrimPrefix(id, "@"), sourceKind(e.Key), sourceName(e), deviceNames[s.Device]} {
 			if strings.EqualFold(name, source) {
 				return true
 			}

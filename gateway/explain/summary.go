@@ -57,9 +57,9 @@ func (b *builder) because(x *presence.Explanation) string {
 		}
 		return text
 	case presence.RuleCall:
-		return "a call " + is + " in progress (" + saidText(w.Value) + ")"
+		return "a call " + is + " in progress (" + saidText(w.Value) + "; " + sourceName(w.Element) + b.byText(w.Value) + ")"
 	case presence.RuleFocus, presence.RuleMeeting:
-		text := "the calendar " + has + " " + entryNames[w.Entry.Kind] + " until " + b.clock(timeOf(w.Entry.End))
+		text := "the " + sourceName(w.Element) + b.byText(w.Value) + " " + has + " " + entryNames[w.Entry.Kind] + " until " + b.clock(timeOf(w.Entry.End))
 		if w.Availability == presence.BusyIdle {
 			text += ", and no device " + is + " in use"
 		}
@@ -67,7 +67,32 @@ func (b *builder) because(x *presence.Explanation) string {
 	case presence.RuleIdle:
 		return subject(x) + " " + has + " been idle for " + spanText(b.moment.at.Sub(timeOf(w.Value.(presence.Session).LastActive)))
 	}
-	return subject(x) + b.tense(" says ", " said ", " says ") + saidText(w.Value)
+	return subject(x) + b.tense(" says ", " said ", " says ") + saidText(w.Value) + b.byText(w.Value)
+}
+
+// by returns the name of the API key with which v was published, or "" if there is none.
+func (b *builder) by(v presence.Value) string {
+	var application uint32
+	switch v := v.(type) {
+	case presence.Session:
+		application = v.Application
+	case presence.Call:
+		application = v.Application
+	case presence.KeyedCalendar:
+		application = v.Application
+	}
+	if application == 0 || b.KeyName == nil {
+		return ""
+	}
+	return b.KeyName(application)
+}
+
+// byText returns a phrase that names the API key with which v was published, or "" if there is none.
+func (b *builder) byText(v presence.Value) string {
+	if name := b.by(v); name != "" {
+		return ` by API key "` + name + `"`
+	}
+	return ""
 }
 
 // subject returns a phrase that names the winning session, such as "the only device, a phone,".
@@ -133,8 +158,20 @@ func isPlan(k presence.Key) bool {
 	return ok
 }
 
+// sourceID returns the key that the publisher has given to a source, or "" if it has none.
+func sourceID(k presence.Key) string {
+	if id, ok := k.CalendarID(); ok {
+		return id
+	}
+	_, id := k.Split()
+	return id
+}
+
 func sourceKind(k presence.Key) string {
+	_, calendar := k.CalendarID()
 	switch kind, id := k.Split(); {
+	case calendar:
+		return presence.KindCalendar
 	case isPlan(k):
 		return "plan"
 	case kind != presence.KindSession:
@@ -146,7 +183,7 @@ func sourceKind(k presence.Key) string {
 }
 
 func sourceName(e presence.Element) string {
-	_, id := e.Key.Split()
+	id := sourceID(e.Key)
 	switch kind := sourceKind(e.Key); kind {
 	case "device":
 		s, _ := e.Value.(presence.Session)
@@ -278,7 +315,10 @@ func (b *builder) source(in presence.Input, x *presence.Explanation) Source {
 	s := Source{
 		Key: string(e.Key), Kind: sourceKind(e.Key), Name: sourceName(e), Said: saidText(e.Value), SaidAt: timeOf(e.Said(from.rules.IdleAfter)),
 		Node:    b.NodeName(cmp.Or(from.gateway(e.Key), "n"+strconv.FormatUint(e.Stamp.Node, 36))),
-		Outcome: in.Outcome.String(), Reason: reason(in, x),
+		Outcome: in.Outcome.String(), Reason: reason(in, x, b.moment.rules), By: b.by(e.Value),
+	}
+	if id, ok := e.Key.CalendarID(); ok {
+		s.Key = presence.KindCalendar + "/" + id
 	}
 	if !b.connected(in.Element) {
 		s.Until = timeOf(endOf(in.Element))
@@ -310,7 +350,7 @@ func (b *builder) lastWord(e presence.Element) (presence.Element, *snapshot) {
 	return e, b.moment
 }
 
-func reason(in presence.Input, x *presence.Explanation) string {
+func reason(in presence.Input, x *presence.Explanation, rules presence.Rules) string {
 	switch in.Outcome {
 	case presence.OutcomeWon:
 		if x.Rule == presence.RulePreferred {
@@ -329,6 +369,10 @@ func reason(in presence.Input, x *presence.Explanation) string {
 		return "the " + lowerFirst(x.State.LocationSource.String()) + " location goes first"
 	case in.Availability == presence.PresenceUnknown && (in.Key == presence.NoteKey || isPlan(in.Key)):
 		return "a later decision about the note goes first"
+	case rules.WithoutDevice && in.Entry.Kind != 0 && x.State.OutOfOffice && !hasSession(x):
+		return "does not count during out of office without a device"
+	case rules.WithoutDevice && w == nil && (in.Entry.Kind != 0 || sourceKind(in.Key) == presence.KindCall):
+		return "hidden by the preferred status"
 	case w == nil:
 		return "shows nothing without a device or application"
 	case x.Rule == presence.RulePreferred:
@@ -338,6 +382,13 @@ func reason(in presence.Input, x *presence.Explanation) string {
 	default:
 		return "ranks below " + stateText(w.Availability, w.Activity)
 	}
+}
+
+func hasSession(x *presence.Explanation) bool {
+	return slices.ContainsFunc(x.Inputs, func(in presence.Input) bool {
+		_, ok := in.Value.(presence.Session)
+		return ok && in.Outcome != presence.OutcomeEnded
+	})
 }
 
 func endText(e presence.Element) string {

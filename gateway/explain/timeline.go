@@ -67,7 +67,7 @@ func (b *builder) causes(i int) (list []cause) {
 
 // causeOf describes an element that changed between the snapshots was and is.
 func (b *builder) causeOf(e presence.Element, was, is *snapshot) cause {
-	if kind, _ := e.Key.Split(); kind == presence.KindBlock && !isPlan(e.Key) {
+	if sourceKind(e.Key) == presence.KindBlock {
 		return b.causeOfBlock(e)
 	}
 	old, _ := was.record.Get(e.Key)
@@ -87,7 +87,7 @@ func (b *builder) causeOf(e presence.Element, was, is *snapshot) cause {
 		return cause{"publish", sourceName(e) + " is used again"}
 	case isSession:
 		return cause{"publish", sourceName(e) + " says " + saidText(e.Value)}
-	case e.Key == presence.NoteKey || e.Key == presence.CalendarKey:
+	case e.Key == presence.NoteKey || sourceKind(e.Key) == presence.KindCalendar:
 		return cause{"publish", sourceName(e) + " is set"}
 	}
 	return cause{"publish", sourceName(e) + " is set: " + saidText(e.Value)}
@@ -140,6 +140,7 @@ func causesByTime(was, is *snapshot) (list []cause) {
 		e, _ := is.record.Get(old.Key)
 		switch s, _ := old.Value.(presence.Session); {
 		case !old.Live(was.at) || old.Live(is.at) || e.Live(is.at):
+		case sourceKind(old.Key) == presence.KindCalendar: // calendarCauses names the entry with which it ends
 		case s.Leased:
 			list = append(list, cause{"lost", sourceName(old) + " does not come back"})
 		default:
@@ -174,22 +175,36 @@ func scheduleCauses(was, is *snapshot) (list []cause) {
 }
 
 func calendarCauses(was, is *snapshot) (list []cause) {
-	running := func(s *snapshot) []presence.Entry {
-		e, _ := s.record.Get(presence.CalendarKey)
-		c, _ := e.Value.(presence.Calendar)
-		return slices.DeleteFunc(slices.Clone(c.Entries), func(e presence.Entry) bool { return e.Start > s.at.UnixMilli() || e.End <= s.at.UnixMilli() })
-	}
-	for _, e := range running(was) {
+	for name, e := range was.runningEntries {
 		if e.End <= is.at.UnixMilli() {
-			list = append(list, cause{"calendar", entryNames[e.Kind] + " ends"})
+			list = append(list, cause{"calendar", name + " ends"})
 		}
 	}
-	for _, e := range running(is) {
+	for name, e := range is.runningEntries {
 		if e.Start > was.at.UnixMilli() {
-			list = append(list, cause{"calendar", entryNames[e.Kind] + " begins"})
+			list = append(list, cause{"calendar", name + " begins"})
 		}
 	}
 	return list
+}
+
+// runningEntries yields the entries of all calendars that are running at s.at, each with a phrase that names it.
+func (s *snapshot) runningEntries(yield func(string, presence.Entry) bool) {
+	for _, calendar := range s.record.Elements() {
+		c, _ := presence.CalendarOf(calendar.Value)
+		for _, e := range c.Entries {
+			if e.Start > s.at.UnixMilli() || e.End <= s.at.UnixMilli() {
+				continue
+			}
+			name := entryNames[e.Kind]
+			if calendar.Key != presence.CalendarKey {
+				name += " in " + sourceName(calendar)
+			}
+			if !yield(name, e) {
+				return
+			}
+		}
+	}
 }
 
 // withPolicies inserts into list the changes of the user's tenant's policy that affect the visible presence.
@@ -218,6 +233,7 @@ func changedFields(a, b *presence.Policy) (names []string) {
 		"lastSeen": a.Rules.Unseen == b.Rules.Unseen, "idleAfter": a.Rules.IdleAfter == b.Rules.IdleAfter,
 		"awayAfter": a.Rules.AwayAfter == b.Rules.AwayAfter, "grace": a.Grace == b.Grace, "history": a.History == b.History,
 		"optIn": a.Rules.OptIn == b.Rules.OptIn, "mutualHiding": a.Rules.Mutual == b.Rules.Mutual,
+		"withoutDevice": a.Rules.WithoutDevice == b.Rules.WithoutDevice,
 	} {
 		if !same {
 			names = append(names, name)

@@ -58,16 +58,43 @@ func (m Moment) read(now time.Time) (int64, error) {
 // maxRefused is the maximum number of refused calendar entries that a response lists.
 const maxRefused = 20
 
-// calendar keeps the valid entries and records the problems of the others in r.Refused. The stored calendar is replaced
-// even if no entry is valid, because its meetings may have been cancelled.
 func (r *reading) calendar() (presence.Mutation, error) {
+	if r.Key != "" {
+		return r.keyedCalendar()
+	}
 	m := presence.Mutation{Key: presence.CalendarKey}
 	if r.Clear {
 		return m, nil
 	}
+	var err error
+	m.Value, err = r.entries()
+	return m, err
+}
+
+// keyedCalendar sets a calendar that expires with its last entry, and after maxLasting at the latest. If no entry is
+// running or ahead, it removes the calendar.
+func (r *reading) keyedCalendar() (presence.Mutation, error) {
+	m := presence.Mutation{Key: presence.KeyedCalendarKey(r.Key)}
+	if err := presence.CheckCalendarKey(r.Key); err != nil || r.Clear {
+		return m, err
+	}
+	c, err := r.entries()
+	for _, e := range c.Entries {
+		m.Expires = max(m.Expires, e.End)
+	}
+	r.Clear = m.Expires <= r.now.UnixMilli()
+	soonest := r.now.Add(time.Minute) // the owner refuses an element that has expired on its way
+	m.Expires = min(max(m.Expires, soonest.UnixMilli()), r.now.Add(maxLasting).UnixMilli())
+	m.Value = presence.KeyedCalendar{Calendar: c, Application: r.by}
+	return m, err
+}
+
+// entries keeps the valid entries and records the problems of the others in r.Refused. The stored calendar is replaced
+// even if no entry is valid, because its meetings may have been cancelled.
+func (r *reading) entries() (presence.Calendar, error) {
 	if r.Entries == nil {
 		if err := r.Lost("entries"); err != nil {
-			return m, err
+			return presence.Calendar{}, err
 		}
 		// Missing entries are only a warning, because the Go SDK omits an empty list.
 		r.Warnings = append(r.Warnings, `The calendar was emptied, because the request has no field "entries".`)
@@ -89,8 +116,7 @@ func (r *reading) calendar() (presence.Mutation, error) {
 	if left > maxRefused {
 		r.Refused = append(r.Refused, fmt.Sprintf("and %d more", left-maxRefused))
 	}
-	m.Value = c
-	return m, nil
+	return c, nil
 }
 
 // read converts the entry and reports whether it is usable. problem describes an invalid field, and can be set for a

@@ -78,9 +78,12 @@ var sources = map[string]source{
 	"app":       {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).app, "key availability activity duration"},
 	"preferred": {auth.PresenceReadWriteAll, (*reading).preferred, "availability activity duration showEnd"},
 	"note":      {auth.PresenceReadWriteAll, (*reading).note, "note pinned duration"},
-	"calendar":  {auth.SourcesWriteAll, (*reading).calendar, "entries"},
+	"calendar":  {auth.SourcesWriteAll, (*reading).calendar, "key entries"},
 	"call":      {auth.SourcesWriteAll, (*reading).call, "key parties presenting duration"},
 	"location":  {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).location, "key locationType placeId duration"},
+
+	// Earlier releases refuse this name, whereas they ignore the key of a "calendar".
+	"keyedcalendar": {auth.SourcesWriteAll, (*reading).keyedCalendar, "key entries"},
 }
 
 // kind normalizes s.Source and looks up its description, ignoring letter case.
@@ -107,7 +110,7 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 	kind, ok := s.kind()
 	if !ok {
 		return presence.UserID{}, actors.Publish{}, messages.ErrBadRequest.With(
-			"source must be one of client, app, preferred, note, calendar, call, location")
+			"source must be one of client, app, preferred, note, calendar, keyedCalendar, call, location")
 	}
 	user, err := publisher(id, s.User, kind.app)
 	if err != nil {

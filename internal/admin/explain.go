@@ -167,6 +167,7 @@ var errNoPresence = messages.ErrBadID.With("this kind of address has no presence
 
 func (a *API) completeQuestion(q *explain.Question, query url.Values) (err error) {
 	q.If, q.NodeName, q.ChangePolicy = query["if"], a.view.nameOrID, changedPolicy
+	q.KeyName = keyNames(a.actors.Keys(), q.User)
 	switch {
 	case !q.User.Tracked():
 		return errNoPresence

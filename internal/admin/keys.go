@@ -55,6 +55,15 @@ func keyReport(key *messages.APIKey) KeyReport {
 	return report
 }
 
+// keyNames returns a function that finds the name of an API key that can publish for u, by its presence.Application.
+func keyNames(keys *apikey.Keys, u presence.UserID) func(application uint32) string {
+	names := map[uint32]string{}
+	for _, key := range append(keys.Of(presence.UserID{Tenant: u.Tenant}), keys.Of(u)...) {
+		names[presence.Application(key.Id)] = key.Name
+	}
+	return func(application uint32) string { return names[application] }
+}
+
 // listKeys serves GET /admin/v1/keys. It lists the operators' keys, or with user or personal the personal ones.
 func (a *API) listKeys(q *query) (*KeysReport, error) {
 	tenant, user := parameter(q, "tenant", a.names.tenant), q.user("user")

@@ -28,6 +28,7 @@ type policyJSON struct {
 	LastSeen       bool       `json:"lastSeen"`
 	OptIn          bool       `json:"optIn,omitempty"`
 	MutualHiding   bool       `json:"mutualHiding,omitempty"`
+	WithoutDevice  bool       `json:"withoutDevice,omitempty"`
 	IdleAfter      string     `json:"idleAfter"`
 	AwayAfter      string     `json:"awayAfter"`
 	Grace          string     `json:"grace"`
@@ -56,7 +57,7 @@ func fromPolicy(p *presence.Policy) policyJSON {
 		Version: p.Version.String(), Org: p.Org, Federation: lowerFirst(p.Federation.String()), Tenants: []string{},
 		PrivacyMode: p.Privacy, LastSeen: !p.Rules.Unseen, IdleAfter: presence.FormatDuration(p.Rules.IdleAfter),
 		AwayAfter: presence.FormatDuration(p.Rules.AwayAfter), Grace: presence.FormatDuration(p.Grace),
-		OptIn: p.Rules.OptIn, MutualHiding: p.Rules.Mutual,
+		OptIn: p.Rules.OptIn, MutualHiding: p.Rules.Mutual, WithoutDevice: p.Rules.WithoutDevice,
 		ChangeInterval: presence.FormatDuration(p.ChangeInterval), History: presence.FormatDuration(p.History),
 		Quotas: quotasJSON{
 			q.Endpoints, q.WatchesPerEndpoint, q.Watchers, q.CoalesceAt, q.DevicePublish.PerMinute, q.DevicePublish.Burst,
@@ -74,7 +75,8 @@ func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 // policy converts j to the policy of tenant t. An error names the invalid field. The tenant's actor checks the ranges
 // of the values later.
 func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
-	p := presence.Policy{Tenant: t, Org: j.Org, Privacy: j.PrivacyMode, Rules: presence.Rules{Unseen: !j.LastSeen, OptIn: j.OptIn, Mutual: j.MutualHiding}}
+	p := presence.Policy{Tenant: t, Org: j.Org, Privacy: j.PrivacyMode}
+	p.Rules = presence.Rules{Unseen: !j.LastSeen, OptIn: j.OptIn, Mutual: j.MutualHiding, WithoutDevice: j.WithoutDevice}
 	var err error
 	if p.Federation, err = presence.ParseFederation(j.Federation); err != nil {
 		return p, messages.ErrBadRequest.With("federation must be open, allowList or blockList")

@@ -19,7 +19,7 @@ import (
 
 // How long elements are kept after they have ended, so that no older copy can bring them back.
 const (
-	// Keep applies to sessions and calls, counted from their end and their last change.
+	// Keep applies to sessions, calls and keyed calendars, counted from their end and their last change.
 	Keep = 24 * time.Hour
 	// KeepCleared applies to cleared watch lists.
 	KeepCleared = 7 * 24 * time.Hour
@@ -35,7 +35,9 @@ func Spent(e presence.Element, now time.Time) bool {
 	case presence.KindWatch:
 		return spentList(e, now.UnixMilli())
 	case presence.KindBlock:
-		return false
+		if _, calendar := e.Key.CalendarID(); !calendar {
+			return false
+		}
 	case presence.KindSession:
 		if s, ok := e.Value.(presence.Session); ok && s.Leased {
 			return false

@@ -81,10 +81,26 @@ func (e *Env) HasMemberBefore(version uint32) bool {
 	})
 }
 
-// RequireSettings returns an error while a member would ignore opt-in, mutual hiding, plans and working hours.
+// RequireSettings returns an error while a member would ignore opt-in, mutual hiding, presence without a device,
+// plans, working hours and keyed calendars.
 func (e *Env) RequireSettings() error {
 	if e.HasMemberBefore(cluster.DirectoryProtocol) {
 		return messages.ErrOldMember.With("a node of an earlier release would ignore this setting: upgrade all nodes first")
+	}
+	return nil
+}
+
+// RequireSupport returns an error if a mutation sets something that a member would ignore.
+func (e *Env) RequireSupport(ms []presence.Mutation) error {
+	for i := range ms {
+		if ms[i].Op != presence.Put || !ms[i].Key.Setting() {
+			continue
+		}
+		err := e.RequireSettings()
+		if _, calendar := ms[i].Key.CalendarID(); calendar && err != nil {
+			return messages.ErrOldMember.With("a node of an earlier release cannot keep a calendar with a key: upgrade all nodes first")
+		}
+		return err
 	}
 	return nil
 }

@@ -198,7 +198,7 @@ func (c *Client) SetPolicyIf(ctx context.Context, p presence.Policy, versions []
 }
 
 func (c *Client) setPolicy(ctx context.Context, p presence.Policy, ifMatch []uint64) (presence.Policy, error) {
-	if p.Rules.OptIn || p.Rules.Mutual {
+	if p.Rules.OptIn || p.Rules.Mutual || p.Rules.WithoutDevice {
 		if err := c.Env.RequireSettings(); err != nil {
 			return p, err
 		}

@@ -26,10 +26,8 @@ type Client struct {
 
 // Publish sends a stamped publish and waits until it is stored.
 func (c *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, p write.Publish) (write.Snapshot, error) {
-	if slices.ContainsFunc(p.Mutations, changesNewSetting) {
-		if err := c.Env.RequireSettings(); err != nil {
-			return write.Snapshot{}, err
-		}
+	if err := c.Env.RequireSupport(p.Mutations); err != nil {
+		return write.Snapshot{}, err
 	}
 	out := write.Outgoing{Publish: p}
 	out.Trace(ctx, c.Env.Tracer, u)
@@ -39,11 +37,6 @@ func (c *Client) Publish(ctx context.Context, w order.Write, u presence.UserID, 
 		return write.Snapshot{}, err
 	}
 	return write.PublishedAs(u, a), nil
-}
-
-// changesNewSetting reports whether m sets something that released nodes would ignore.
-func changesNewSetting(m presence.Mutation) bool {
-	return m.Op == presence.Put && m.Key.Setting()
 }
 
 // Read returns the presence of u as viewer may see it.

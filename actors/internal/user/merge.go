@@ -31,7 +31,7 @@ func (u *user) onReplicated(c persistence.Commit) {
 			continue // watch lists are not kept in memory
 		}
 		news := r.merge(u.devices.withGrace(e, now), now)
-		blocked = blocked || news && kind == presence.KindBlock
+		blocked = blocked || news && isBlock(e.Key)
 	}
 	if restored := u.devices.restoreSessions(alive, now); len(restored) > 0 {
 		u.commit(&pendingCommit{elements: restored})

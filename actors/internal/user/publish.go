@@ -69,7 +69,7 @@ func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) 
 	if repeated {
 		return &pendingCommit{elements: r.leaveStamp(ms, at, nil), replaced: r.blocks(ms)}, nil
 	}
-	if err := cmp.Or(u.devices.admit(ms, m.Device, now), r.admitBlocks(ms, now), r.admitPlans(ms, now)); err != nil {
+	if err := cmp.Or(u.devices.admit(ms, m.Device, now), r.admitBlocks(ms, now), r.admitPlans(ms, now), r.admitCalendars(ms, now)); err != nil {
 		return nil, err
 	}
 	u.devices.complete(m, ms)
@@ -92,7 +92,7 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 		if e, _ := r.Get(ms[i].Key); e.Stamp.Compare(stored) > 0 {
 			stored = e.Stamp
 		}
-		if kind, _ := ms[i].Key.Split(); kind == presence.KindBlock {
+		if isBlock(ms[i].Key) {
 			floor = r.clock.Last() // a block's stamp is also the version that the blocked viewer sees, so it must exceed all earlier versions
 		}
 	}
@@ -203,7 +203,7 @@ const (
 func (r *record) admitBlocks(ms []presence.Mutation, now time.Time) error {
 	more, keys := 0, 0
 	for i := range ms {
-		if kind, _ := ms[i].Key.Split(); kind != presence.KindBlock || ms[i].Key == presence.LastSeenKey {
+		if !isBlock(ms[i].Key) || ms[i].Key == presence.LastSeenKey {
 			continue
 		}
 		e, known := r.Get(ms[i].Key)
@@ -235,7 +235,7 @@ func (r *record) admitBlocks(ms []presence.Mutation, now time.Time) error {
 // blocks returns the record's current element for each block that the mutations would change.
 func (r *record) blocks(ms []presence.Mutation) (blocks []presence.Element) {
 	for i := range ms {
-		if kind, _ := ms[i].Key.Split(); kind == presence.KindBlock {
+		if isBlock(ms[i].Key) {
 			e, _ := r.Get(ms[i].Key)
 			e.Key = ms[i].Key
 			blocks = append(blocks, e)
@@ -244,9 +244,17 @@ func (r *record) blocks(ms []presence.Mutation) (blocks []presence.Element) {
 	return blocks
 }
 
+// isBlock reports whether k is the key of a block, or of a setting in that form. A keyed calendar has the form too, but
+// is a source like any other: it has no effect on who may see the user.
+func isBlock(k presence.Key) bool {
+	kind, _ := k.Split()
+	_, calendar := k.CalendarID()
+	return kind == presence.KindBlock && !calendar
+}
+
 func blocksOf(changed []presence.Element) (blocks []presence.Element) {
 	for _, e := range changed {
-		if kind, _ := e.Key.Split(); kind == presence.KindBlock {
+		if isBlock(e.Key) {
 			blocks = append(blocks, e)
 		}
 	}

@@ -62,7 +62,7 @@ func (r *record) catchUp() {
 // ongoing activity is recorded only in the session.
 func (r *record) noteUse() {
 	if s := &r.state; s.Availability != presence.Offline && s.LastActive != 0 {
-		s.LastActive = max(s.LastActive, r.LastUsed())
+		s.LastActive = max(s.LastActive, r.LastUsedAs(*s))
 	}
 }
 
@@ -414,13 +414,21 @@ func withoutTexts(e presence.Element, now time.Time) presence.Element {
 		}
 		e.Value = v
 	case presence.Calendar:
-		v = v.Around(now)
-		for i := range v.Entries {
-			v.Entries[i].Message = ""
-		}
+		e.Value = entriesAround(v, now)
+	case presence.KeyedCalendar:
+		v.Calendar = entriesAround(v.Calendar, now)
 		e.Value = v
 	}
 	return e
+}
+
+// entriesAround returns the entries of c that are relevant at now, without their automatic replies.
+func entriesAround(c presence.Calendar, now time.Time) presence.Calendar {
+	c = c.Around(now)
+	for i := range c.Entries {
+		c.Entries[i].Message = ""
+	}
+	return c
 }
 
 func (u *user) addSource(m *messages.Sources, e presence.Element) {

@@ -297,6 +297,9 @@ func normalize(m presence.Mutation) presence.Mutation {
 		m.Value = v
 	case presence.Calendar:
 		m.Value = messages.ToCalendar(messages.FromCalendar(v))
+	case presence.KeyedCalendar:
+		v.Calendar = messages.ToCalendar(messages.FromCalendar(v.Calendar))
+		m.Value = v
 	case presence.Location:
 		if v == (presence.Location{}) {
 			m.Value = nil

@@ -1,5 +1,6 @@
 // Package wakeup activates the stored users of the shards that a node gains, so that their timers and webhook
-// subscriptions work although no client asks for them.
+// subscriptions work although no client asks for them. It does the same when a tenant begins to show calls and meetings
+// of users without a device.
 //
 // It owns the pace of these activations, which leaves capacity for clients. It only reads the store.
 package wakeup
@@ -31,6 +32,7 @@ const inSyncEvery = 5 * time.Second
 // Store lists the stored users that need their actors.
 type Store interface {
 	WakeupsIn(context.Context, *shard.Set, func(presence.UserID, time.Time) error) error
+	CallsAndCalendarsIn(context.Context, *shard.Set, []presence.TenantID, func(presence.UserID) error) error
 	SubscribersIn(context.Context, *shard.Set, func(presence.UserID) error) error
 }
 
@@ -50,6 +52,7 @@ type Sweep struct {
 // handover the old owner answers requests, and would keep the webhook subscriptions. Run returns when ctx is done.
 func (s *Sweep) Run(ctx context.Context) {
 	var had, wasInSync, handled shard.Set
+	var policies map[presence.TenantID]presence.Version
 	tick := time.NewTicker(inSyncEvery)
 	defer tick.Stop()
 	for {
@@ -71,18 +74,44 @@ func (s *Sweep) Run(ctx context.Context) {
 		}
 		if due.Len() > 0 {
 			s.resume(ctx, &due)
-			s.wakeShards(ctx, &due)
+			s.wakeAll(ctx, func(each func(presence.UserID) error) error {
+				return s.Store.WakeupsIn(ctx, &due, func(u presence.UserID, _ time.Time) error { return each(u) })
+			})
 		}
+		policies = s.wakeWithoutDevice(ctx, &owned, &due, policies)
 		had, wasInSync, handled = owned, inSync, handles
 	}
 }
 
-func (s *Sweep) wakeShards(ctx context.Context, gained *shard.Set) {
+// wakeWithoutDevice activates the users with calls or calendars whose tenant shows these without a device. Their stored
+// wake time may be missing, because it was computed under another policy or by an earlier release. It reads the owned
+// shards for the tenants whose policy differs from swept, and the due shards for the others. It returns the next value
+// of swept.
+func (s *Sweep) wakeWithoutDevice(ctx context.Context, owned, due *shard.Set, swept map[presence.TenantID]presence.Version) map[presence.TenantID]presence.Version {
+	policies := s.Actors.TenantsWithoutDevice()
+	tenants := map[*shard.Set][]presence.TenantID{}
+	for t, version := range policies {
+		if swept[t] != version {
+			tenants[owned] = append(tenants[owned], t)
+		} else if due.Len() > 0 {
+			tenants[due] = append(tenants[due], t)
+		}
+	}
+	for shards, list := range tenants {
+		s.wakeAll(ctx, func(each func(presence.UserID) error) error {
+			return s.Store.CallsAndCalendarsIn(ctx, shards, list, each)
+		})
+	}
+	return policies
+}
+
+// wakeAll activates the users that the function list passes to its callback.
+func (s *Sweep) wakeAll(ctx context.Context, list func(each func(presence.UserID) error) error) {
 	began, woken := time.Now(), 0
 	tick := time.NewTicker(time.Second / 20)
 	defer tick.Stop()
 	gate := s.Actors.BackgroundGate(minWakeRate)
-	err := s.Store.WakeupsIn(ctx, gained, func(u presence.UserID, _ time.Time) error {
+	err := list(func(u presence.UserID) error {
 		if s.Actors.Awake(u) {
 			return nil
 		}

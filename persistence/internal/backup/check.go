@@ -240,7 +240,9 @@ func (k *check) element(w *users.Stored, e *presence.Element) (leased int) {
 	case kind == presence.KindWatch:
 		r.Lists++
 	case kind == presence.KindBlock:
-		r.Blocks++
+		if _, calendar := e.Key.CalendarID(); !calendar {
+			r.Blocks++
+		}
 		if !w.Blocks {
 			k.orphan(fmt.Sprintf("%s of %s", e.Key, w.User))
 		}

@@ -166,6 +166,47 @@ func wakeup(item *badger.Item) (u presence.UserID, at time.Time, err error) {
 	return u, at, err
 }
 
+// CallsAndCalendars passes to the callback every user of the tenants in the shards who has a live call or a calendar.
+// It may pass a user several times.
+func (t *Table) CallsAndCalendars(ctx context.Context, shards *shard.Set, tenants []presence.TenantID, each func(presence.UserID) error) error {
+	for _, k := range [...]kv.Kind{kv.KindPresence, kv.KindBlock} {
+		err := t.eachKey(ctx, k, shards, func(item *badger.Item) error {
+			if kv.CheckKey(item.Key()) != nil {
+				return nil
+			}
+			owner := kv.OwnerIn(item.Key())
+			if !slices.Contains(tenants, presence.TenantID(owner)) {
+				return nil
+			}
+			found, err := t.holdsCallOrCalendar(item)
+			if err == nil && found {
+				err = each(kv.OwnerID(owner))
+			}
+			return t.reader.SkipUnreadable(err)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// holdsCallOrCalendar reports whether a presence value or a block is, or contains, a live call or a calendar.
+func (t *Table) holdsCallOrCalendar(item *badger.Item) (found bool, err error) {
+	if kv.Kind(item.Key()[0]) == kv.KindBlock {
+		_, key, _ := bytes.Cut(item.Key()[kv.UserKeyHead:], []byte{0})
+		_, found = presence.Key(key).CalendarID()
+		return found, nil
+	}
+	err = kv.Open(item, func(payload []byte) error {
+		u, err := readStored(item.Key(), payload)
+		live := func(e presence.Element) bool { return e.Live(t.now()) }
+		found = u.Record.Has(presence.CalendarKey) || slices.ContainsFunc(u.Record.Kind(presence.KindCall), live)
+		return err
+	})
+	return found, err
+}
+
 // eachKey passes the items of one kind in the shards to the callback. It stops at the first error or when ctx ends.
 func (t *Table) eachKey(ctx context.Context, k kv.Kind, shards *shard.Set, each func(*badger.Item) error) error {
 	return t.reader.View(func(txn *badger.Txn) error {

@@ -171,6 +171,7 @@ func (m *maker) rules() object {
 	m.maybe(p, "lastSeen", m.often(2))
 	m.maybe(p, "optIn", false) // the run reads what users have published
 	m.maybe(p, "mutualHiding", m.often(3))
+	m.maybe(p, "withoutDevice", m.often(5))
 	m.maybe(p, "org", m.id(presence.MaxOrg, "azAZ09.-"))
 	m.maybe(p, "grace", m.lasting(5*time.Second, 2*time.Minute))
 	m.maybe(p, "history", m.lasting(time.Second, presence.MaxHistory))

@@ -39,6 +39,15 @@ var sources = map[string]source{
 		return s, map[string]string{Note: text}
 	},
 	"calendar": func(m *maker) (object, map[string]string) { return object{"entries": m.entries()}, nil },
+	"keyedCalendar": func(m *maker) (object, map[string]string) {
+		entries, bytes := m.entries(), 0
+		for _, e := range entries { // the messages of a keyed calendar have a limit together
+			if bytes += len(encode(e)); bytes > 4<<10 {
+				delete(e, "message")
+			}
+		}
+		return object{"key": pick(m, []string{"work", "Leave.2", strings.Repeat("k", presence.MaxCalendarKey)}), "entries": entries}, nil
+	},
 	"call": func(m *maker) (object, map[string]string) {
 		s := object{"key": m.id(presence.MaxSessionID, idText)}
 		m.maybe(s, "parties", m.size(0, presence.MaxParties))

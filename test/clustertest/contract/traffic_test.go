@@ -96,6 +96,7 @@ func sources() []string {
 		`"source":"app","key":"s","availability":"Busy","activity":"InACall","duration":"PT1H"`,
 		`"source":"note","note":"Lunch","pinned":true,"duration":"PT1H"`,
 		`"source":"calendar","entries":[` + fmt.Sprintf(entry+","+entry, "outOfOffice", start, end, "focus", end, start) + `]`,
+		`"source":"keyedCalendar","key":"work","entries":[` + fmt.Sprintf(entry, "meeting", start, end) + `]`,
 		`"source":"location","key":"manual","locationType":"office","placeId":"hq"`,
 		`"source":"call","key":"c","parties":3,"presenting":true`,
 		`"source":"call","key":"c","clear":true`,
@@ -134,7 +135,7 @@ func publishAndRead(c *client) {
 func schedules(c *client) {
 	policy, now := "PUT /admin/v1/tenants/"+devissuer.HomeTenant.String()+"/policy", time.Now().UTC()
 	carol, _ := devissuer.Find("carol")
-	c.call(200, "app", policy, `{"optIn":true,"mutualHiding":true}`)
+	c.call(200, "app", policy, `{"optIn":true,"mutualHiding":true,"withoutDevice":true}`)
 	c.call(200, "carol", "GET /v1/me/settings", "")
 	c.call(200, "app", policy, `{}`)
 	c.call(200, "carol", "PUT /v1/me/settings", `{"agreed":true}`)

@@ -15,7 +15,7 @@ components:
     ClientDevice: {type: string, enum: [Desktop, Web, Mobile]}
     LocationType: {type: string, x-extensible-enum: [Unspecified, Office, Remote, TimeOff]}
     LocationSource: {type: string, x-extensible-enum: [Manual, Scheduled, Automatic]}
-    SourceKind: {type: string, enum: [client, app, preferred, note, calendar, call, location]}
+    SourceKind: {type: string, enum: [client, app, preferred, note, calendar, keyedCalendar, call, location]}
     NoticeCode: {type: string, x-extensible-enum: [token_expiring, going_away]}
     ErrorCode:
       type: string
@@ -190,7 +190,7 @@ components:
           note: {type: string, description: For note. Up to 280 characters. An empty text removes the note.}
           pinned: {type: boolean, description: For note.}
           showEnd: {type: boolean, description: For preferred. Viewers get the end as freeAt.}
-          entries: {type: array, maxItems: 256, items: {$ref: "#/components/schemas/CalendarEntry"}, description: For calendar. Replaces all entries.}
+          entries: {type: array, maxItems: 256, items: {$ref: "#/components/schemas/CalendarEntry"}, description: For calendar and keyedCalendar. Replaces all entries of the calendar with that key.}
           parties: {type: integer, minimum: 0, maximum: 10000, description: For call.}
           presenting: {type: boolean, description: For call.}
           locationType: {type: string, enum: [office, remote, timeOff, unspecified], description: "Required for location, unless clear is set."}

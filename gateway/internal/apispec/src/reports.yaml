@@ -13,6 +13,7 @@ components:
         lastSeen: {type: boolean, description: Others are shown when a user was last active.}
         optIn: {type: boolean, description: Only users who have agreed are shown.}
         mutualHiding: {type: boolean, description: A person who appears offline or has not agreed sees nobody else.}
+        withoutDevice: {type: boolean, description: "Calls, meetings and focus time are shown for people without a connected device."}
         idleAfter: &string {type: string}
         awayAfter: *string
         grace: {type: string, description: How long a device that lost its connection still counts.}
@@ -62,6 +63,7 @@ components:
         name: *string
         said: *string
         saidAt: *time
+        by: {type: string, description: The name of the API key with which the source was published.}
         until: *time
         lastActive: *time
         node: *string
