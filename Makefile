@@ -66,6 +66,7 @@ test: build bin/slapd tools/oidc/node_modules/.package-lock.json ## all tests: G
 .PHONY: test-go
 test-go: bin/dex bin/slapd ## the Go tests alone
 	@[ "$$(id -u)" -ne 0 ] || tools/need mkfs.ext4=e2fsprogs mount || true # for the tests that mount disks
+	@tools/need curl jq || true # without them the test of the recipes is skipped, or fails in CI
 	@$(RACE_ENV) GORACE=atexit_sleep_ms=0 $(STEP) test-go \
 		go test $(RACE) $(TESTFLAGS) -shuffle=on -timeout 20m $(VIRTUAL_TIME) $(REAL_TIME) ./...
 

@@ -14,6 +14,7 @@ import (
 	"rollcall/cmd/internal/flagtypes"
 	loadtest "rollcall/cmd/loadtest/cli"
 	"rollcall/cmd/manual"
+	"rollcall/cmd/node/internal/calendar"
 	"rollcall/cmd/serve"
 )
 
@@ -46,6 +47,8 @@ type commands struct {
 
 	Directory Directory `cmd:"" help:"Turn on, fill and inspect a tenant's directory of people and groups."`
 	Keys      Keys      `cmd:"" help:"Create, list and revoke API keys: fixed secrets for scripts, displays and SCIM."`
+
+	Calendar calendar.Command `cmd:"" help:"Show how the events of a calendar file count for presence."`
 
 	Config Config `cmd:"" help:"Check or show a node's settings."`
 	Reload Reload `cmd:"" help:"Make a node reload its configuration, as SIGHUP does, and list the changes that need a restart."`

@@ -244,6 +244,9 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 		if command.Name == "keys" || command.Name == "directory" {
 			continue // their subcommands have the flag, and are run above
 		}
+		if command.Name == "calendar" {
+			continue // its subcommand has the flag, and is tested in its own package
+		}
 		has := slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Help == "Print the result as JSON, one value per line." })
 		tested := slices.ContainsFunc(lines, func(args []string) bool { return args[0] == command.Name }) || slices.Contains(elsewhere, command.Name)
 		if has != tested || has == slices.Contains(without, command.Name) {

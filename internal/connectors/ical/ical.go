@@ -21,7 +21,7 @@ var (
 	ErrNotCalendar = errors.New("not an iCalendar file: it has no line BEGIN:VCALENDAR")
 	ErrHTML        = errors.New("a web page, not an iCalendar file: the link may need a sign-in, or be the one for browsers")
 	ErrTruncated   = errors.New("the calendar is incomplete: END:VCALENDAR is missing")
-	ErrTooComplex  = errors.New("the calendar has too many occurrences, rules or time zones")
+	ErrTooComplex  = errors.New("the calendar has too many events, occurrences, rules or time zones")
 )
 
 // Options say which occurrences Read returns, and whose calendar it reads.

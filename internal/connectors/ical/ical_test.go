@@ -148,6 +148,7 @@ var zoneExamples = []example{
 	{"display name in the south", file(noons(`"(GMT+10:00) Canberra, Melbourne, Sydney"`)), "0105T0100/0s 0705T0200/0s"},
 	{"display name of London", file(noons(`"(GMT) Greenwich Mean Time : Dublin, Edinburgh, Lisbon, London"`)), "0105T1200/0s 0705T1100/0s"},
 	{"display name of unknown places", file(noons(`"(UTC+05:30) Chennai, Mumbai"`)), "0105T0630/0s 0705T0630/0s"},
+	{"cities without an offset", file(noons(`"Nowhere, Athens"`)), "0105T1000/0s 0705T0900/0s"},
 	{"offset", file(noons("GMT+2")), "0105T1000/0s 0705T1000/0s"},
 	{"defined from 1601", file(eastern("Customized Time Zone", "1601"), noons("Customized Time Zone")), noonsInNewYork},
 	{"defined from the year 1, after its use", file(noons(`"A, B"`), eastern(`A\, B`, "0001")), noonsInNewYork},
@@ -223,6 +224,7 @@ func TestFormsOfAFile(t *testing.T) {
 
 func TestBadFiles(t *testing.T) {
 	for text, want := range map[string]error{
+		file(vevent("EXDATE:" + strings.Repeat("20260105,", maxItems))): ErrTooComplex,
 		"":                                      ErrNotCalendar,
 		`{"error": 401}`:                        ErrNotCalendar,
 		"\n<!DOCTYPE html><p>Sign in":           ErrHTML,

@@ -50,8 +50,9 @@ type event struct {
 // maxDepth is the maximum nesting of components. Real files have at most four levels.
 const maxDepth = 16
 
-// maxEvents is the maximum number of events in a file. A file of MaxSize with real events has far fewer.
-const maxEvents = 200_000
+// maxItems is the maximum number of components and listed dates in a file. It bounds memory, because a short item
+// needs many times its size. A file of MaxSize with real events has far fewer.
+const maxItems = 200_000
 
 // parser collects the events and time zones of a file, line by line.
 type parser struct {
@@ -60,6 +61,7 @@ type parser struct {
 	event    *event       // the open VEVENT, if any
 	zone     *definedZone // the open VTIMEZONE, if any
 	events   []*event
+	items    int // the count that maxItems limits
 }
 
 func parseFile(data []byte) ([]*event, error) {
@@ -88,11 +90,13 @@ func parseFile(data []byte) ([]*event, error) {
 }
 
 func (p *parser) addLine(number int, line string) error {
-	if len(p.open) > maxDepth || len(p.events) > maxEvents {
-		return ErrTooComplex
-	}
 	name := propertyName(line)
+	if name == "BEGIN" || name == "RDATE" || name == "EXDATE" || name == "FREEBUSY" {
+		p.items += 1 + strings.Count(line, ",")
+	}
 	switch {
+	case len(p.open) > maxDepth || p.items > maxItems:
+		return ErrTooComplex
 	case name == "BEGIN":
 		return p.begin(number, keyword(line))
 	case name == "END":

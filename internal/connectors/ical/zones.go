@@ -1,6 +1,7 @@
 package ical
 
 import (
+	"iter"
 	"regexp"
 	"strings"
 	"sync"
@@ -116,7 +117,14 @@ func (r *reader) guessZone(name string) zone {
 		if m[1] == "-" {
 			offset = -offset
 		}
-		return r.zoneOfPlaces(m[4], offset)
+		// The smaller of the offsets in January and July is standard time, in both hemispheres. The year is arbitrary.
+		january, july := startOfMonth(2025, time.January), startOfMonth(2025, time.July)
+		for z := range r.zonesOfPlaces(m[4]) {
+			if min(z.offsetAt(january), z.offsetAt(july)) == offset {
+				return z
+			}
+		}
+		return fixedZone(offset)
 	}
 	// Some programs put a prefix before an IANA name, as in /mozilla.org/20050126_1/Europe/Berlin. IANA names have up to
 	// three parts.
@@ -126,36 +134,31 @@ func (r *reader) guessZone(name string) zone {
 			return z
 		}
 	}
-	return r.windowsZone(name)
-}
-
-// windowsZone finds a zone by the beginning of its Windows name, as in "Eastern" or "Pacific Time (US & Canada)".
-func (r *reader) windowsZone(name string) zone {
-	name, _, _ = strings.Cut(strings.ToLower(name), " (")
-	name = strings.TrimSuffix(strings.TrimSuffix(name, " time"), " daylight")
-	return r.loadZone(name + " standard time")
+	for z := range r.zonesOfPlaces(parts[len(parts)-1]) {
+		return z
+	}
+	return nil
 }
 
 var regions = []string{"Europe/", "America/", "Australia/", "Asia/", "Africa/", "Pacific/", "Atlantic/", "US/"}
 
-// zoneOfPlaces returns the zone of the first place in a list that has the given standard offset. If it knows none of
-// the places, it returns a zone without summer time.
-func (r *reader) zoneOfPlaces(places string, offset int64) zone {
-	// The offset is compared in January and July of a fixed year. The smaller one is standard time in both hemispheres.
-	january, july := startOfMonth(2025, time.January), startOfMonth(2025, time.July)
-	fits := func(z zone) bool { return z != nil && min(z.offsetAt(january), z.offsetAt(july)) == offset }
-	for place := range strings.FieldsFuncSeq(places, func(c rune) bool { return c == ',' || c == ';' || c == ':' || c == '/' }) {
-		place = strings.TrimSpace(place)
-		if z := r.windowsZone(place); fits(z) {
-			return z
-		}
-		for _, region := range regions {
-			if z := r.loadZone(region + strings.ReplaceAll(place, " ", "_")); fits(z) {
-				return z
+// zonesOfPlaces yields the zones that the places in a list may mean. A place is a city, or the beginning of a Windows
+// name, as in "Eastern" or "Pacific Time (US & Canada)".
+func (r *reader) zonesOfPlaces(places string) iter.Seq[zone] {
+	return func(yield func(zone) bool) {
+		for place := range strings.FieldsFuncSeq(places, func(c rune) bool { return strings.ContainsRune(",;:/", c) }) {
+			place, _, _ = strings.Cut(strings.TrimSpace(place), " (")
+			names := []string{strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(place), " time"), " daylight") + " standard time"}
+			for _, region := range regions {
+				names = append(names, region+strings.ReplaceAll(place, " ", "_"))
+			}
+			for _, name := range names {
+				if z := r.loadZone(name); z != nil && !yield(z) {
+					return
+				}
 			}
 		}
 	}
-	return fixedZone(offset)
 }
 
 // stepsPerLookup is the cost of a search in the zone database, which may open several files.
