@@ -2,14 +2,30 @@
 groups:
   - name: rollcall
     rules:
+      # A job is a cluster if one of its targets has answered as a node, or if its name ends in "rollcall". The alert
+      # refers to itself, so that it lasts even if all nodes stay down.
       - alert: RollcallNodeDown
-        expr: up == 0 and on (job, instance) max_over_time(rollcall_build_info[1d])
+        expr: |
+          up == 0 and on (job) (
+            max_over_time(rollcall_build_info[1d])
+            or up{job=~"(?i)(.*[/_-])?rollcall"}
+            or max_over_time(ALERTS{alertname="RollcallNodeDown"}[1d])
+          )
         for: 3m
         labels:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} does not answer its scraper.'
-          runbook: Start the node. The last line of its log says why it ended; if it runs, check the way to its admin listener.
+          runbook: Start the node. The last line of its log says why it ended; if it runs, check that admin-listen is an address that Prometheus can reach.
+
+      - alert: RollcallNoTargets
+        expr: absent(rollcall_build_info) or (group by (job) (max_over_time(rollcall_build_info[7d])) unless on (job) up)
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus scrapes no node{{ with $labels.job }} of {{ . }}{{ end }}.
+          runbook: Check that the nodes run, and the scrape configuration or PodMonitor. If one of several clusters was removed on purpose, silence the alert for a week.
 
       - alert: RollcallNotReady
         expr: rollcall_ready == 0
@@ -28,6 +44,15 @@ groups:
         annotations:
           summary: A member of {{ $labels.job }} has died or is cut off.
           runbook: '"rollcall members" names it. Start it or mend the network; if it will not come back, run "rollcall forget".'
+
+      - alert: RollcallNoSpareNode
+        expr: group by (job) (rollcall_gossip_members <= (rollcall_gossip_expected > 1))
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: If one more node of {{ $labels.job }} fails, none will be ready.
+          runbook: Start the missing node or add one. If the cluster is to stay this small, lower its setting expect.
 
       - alert: RollcallPeerUnreachable
         expr: rollcall_peer_connected == 0
@@ -124,8 +149,8 @@ groups:
 
       - alert: RollcallServerErrors
         expr: |
-          sum by (job, instance) (rate(rollcall_http_requests_total{class="5xx"}[5m]))
-            / sum by (job, instance) (rate(rollcall_http_requests_total[5m])) > 0.05
+          sum by (job, instance) (rate(rollcall_http_client_requests_total{class="5xx"}[5m]))
+            / sum by (job, instance) (rate(rollcall_http_client_requests_total[5m])) > 0.05
           and on (job, instance) rollcall_ready == 1
         for: 10m
         labels:

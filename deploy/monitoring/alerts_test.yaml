@@ -36,9 +36,9 @@ tests:
         values: 0+300x90
       - series: 'rollcall_publish_delivery_seconds_count{job="DeliverySlow",instance="n1"}'
         values: 0+600x90
-      - series: 'rollcall_http_requests_total{job="ServerErrors",instance="n1",class="5xx"}'
+      - series: 'rollcall_http_client_requests_total{job="ServerErrors",instance="n1",class="5xx"}'
         values: 0+10x90
-      - series: 'rollcall_http_requests_total{job="ServerErrors",instance="n1",class="2xx"}'
+      - series: 'rollcall_http_client_requests_total{job="ServerErrors",instance="n1",class="2xx"}'
         values: 0+100x90
       - series: 'rollcall_ready{job="ServerErrors",instance="n1"}'
         values: 1x90
@@ -184,9 +184,9 @@ tests:
         values: 0+594x90
       - series: 'rollcall_publish_delivery_seconds_count{job="presence",instance="n1"}'
         values: 0+600x90
-      - series: 'rollcall_http_requests_total{job="presence",instance="n1",class="5xx"}'
+      - series: 'rollcall_http_client_requests_total{job="presence",instance="n1",class="5xx"}'
         values: 0+1x90
-      - series: 'rollcall_http_requests_total{job="presence",instance="n1",class="2xx"}'
+      - series: 'rollcall_http_client_requests_total{job="presence",instance="n1",class="2xx"}'
         values: 0+100x90
       - series: 'rollcall_peer_shed_total{job="presence",instance="n1",peer="n2"}'
         values: 7x90
@@ -210,9 +210,53 @@ tests:
         values: 0x90
       - series: 'rollcall_http_panics_total{job="presence",instance="n1"}'
         values: 0x90
-      - series: 'up{job="presence",instance="database"}'
+      - series: 'up{job="database",instance="n1"}'
         values: 0x90
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing"}[80m])
         eval_time: 80m
         exp_samples: []
+
+  - name: faults that last for days
+    interval: 4m
+    input_series:
+      - series: 'up{job="all-dead",instance="n1"}'
+        values: 1x5 0x900
+      - series: 'rollcall_build_info{job="all-dead",instance="n1"}'
+        values: 1x5 stale
+      - series: 'up{job="one-never-reached",instance="n1"}'
+        values: 1x905
+      - series: 'rollcall_build_info{job="one-never-reached",instance="n1"}'
+        values: 1x905
+      - series: 'up{job="one-never-reached",instance="n2"}'
+        values: 0x905
+      - series: 'up{job="rollcall",instance="n1"}'
+        values: 0x905
+      - series: 'up{job="pods-gone",instance="n1"}'
+        values: 1x5 stale
+      - series: 'rollcall_build_info{job="pods-gone",instance="n1"}'
+        values: 1x5 stale
+      - series: 'rollcall_gossip_members{job="pod-pending",instance="n1"}'
+        values: 3x5 2x900
+      - series: 'rollcall_gossip_expected{job="pod-pending",instance="n1"}'
+        values: 2x905
+      - series: 'rollcall_gossip_members{job="scaled-down",instance="n1"}'
+        values: 3x5 2x900
+      - series: 'rollcall_gossip_expected{job="scaled-down",instance="n1"}'
+        values: 2x5 1x900
+    promql_expr_test:
+      - expr: count by (alertname, job, instance) (ALERTS{alertstate="firing"})
+        eval_time: 50h
+        exp_samples:
+          - {labels: '{alertname="RollcallNodeDown",job="all-dead",instance="n1"}', value: 1}
+          - {labels: '{alertname="RollcallNodeDown",job="one-never-reached",instance="n2"}', value: 1}
+          - {labels: '{alertname="RollcallNodeDown",job="rollcall",instance="n1"}', value: 1}
+          - {labels: '{alertname="RollcallNoTargets",job="pods-gone"}', value: 1}
+          - {labels: '{alertname="RollcallNoSpareNode",job="pod-pending"}', value: 1}
+
+  - name: no node was ever scraped
+    interval: 1m
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: [{labels: '{alertname="RollcallNoTargets"}', value: 1}]

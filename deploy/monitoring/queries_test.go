@@ -120,7 +120,8 @@ func queriesMatch(t *testing.T, metrics map[string]*metric) {
 }
 
 var (
-	metricName = regexp.MustCompile(`\b(?:rollcall|process|go)_(?:\w|\.\*)+`)
+	metricName = regexp.MustCompile(`\b(?:rollcall|process|go)_(?:\w|\.\*)+|\b(?:up|ALERTS)\b`)
+	madeLabel  = regexp.MustCompile(`"(\w+)", "\$1"`) // the label that label_replace sets
 	labelNames = regexp.MustCompile(`(?:\b(?:by|on|without|ignoring|group_left) \(|\{\{(?: \$labels\.)?)(\w+(?:, \w+)*)`)
 )
 
@@ -132,6 +133,10 @@ func unknownIn(query string, metrics map[string]*metric) (missing []string) {
 		return []string{"metric of this query"}
 	}
 	for _, name := range names {
+		if name == "up" || name == "ALERTS" { // Prometheus makes these itself
+			labels["alertname"], labels["alertstate"], labels["severity"] = []string{"RollcallNodeDown"}, []string{"firing"}, []string{}
+			continue
+		}
 		m := find(name, metrics)
 		if m == nil {
 			return []string{name}
@@ -139,6 +144,9 @@ func unknownIn(query string, metrics map[string]*metric) (missing []string) {
 		for label, values := range m.labels {
 			labels[label] = append(labels[label], values...)
 		}
+	}
+	for _, made := range madeLabel.FindAllStringSubmatch(query, -1) {
+		labels[made[1]] = []string{}
 	}
 	for _, list := range labelNames.FindAllStringSubmatch(query, -1) {
 		missing = append(missing, slices.DeleteFunc(strings.Split(list[1], ", "), func(l string) bool { return labels[l] != nil })...)

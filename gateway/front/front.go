@@ -106,15 +106,19 @@ func New(c Config) *Front {
 }
 
 type counts struct {
-	requests, tokens, tokenRefusals, connections *prometheus.CounterVec
-	panics, enumeration                          prometheus.Counter
-	latency                                      *prometheus.HistogramVec
+	requests, clientRequests           *prometheus.CounterVec
+	tokens, tokenRefusals, connections *prometheus.CounterVec
+	panics, enumeration                prometheus.Counter
+	latency                            *prometheus.HistogramVec
 }
 
 func newCounts(r prometheus.Registerer) *counts {
 	m := &counts{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "rollcall", Name: "http_requests_total", Help: "HTTP requests by class of status.",
+		}, []string{"class"}),
+		clientRequests: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Namespace: "rollcall", Name: "http_client_requests_total", Help: "HTTP requests by class of status, without probes, metrics and administration.",
 		}, []string{"class"}),
 		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Namespace: "rollcall", Name: "tokens_refused_total", Help: "Tokens refused, by code.",
@@ -139,12 +143,13 @@ func newCounts(r prometheus.Registerer) *counts {
 		}),
 	}
 	m.requests.WithLabelValues("5xx") // create the series at 0, or an alert would miss its first increase
+	m.clientRequests.WithLabelValues("5xx")
 	for why := range unheard {
 		m.connections.WithLabelValues(string(why))
 	}
 	for _, reason := range auth.Reasons() {
 		m.tokenRefusals.WithLabelValues(string(reason))
 	}
-	r.MustRegister(m.requests, m.tokens, m.tokenRefusals, m.connections, m.panics, m.enumeration, m.latency)
+	r.MustRegister(m.requests, m.clientRequests, m.tokens, m.tokenRefusals, m.connections, m.panics, m.enumeration, m.latency)
 	return m
 }

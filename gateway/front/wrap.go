@@ -40,6 +40,9 @@ func (f *Front) Wrap(next http.Handler) http.Handler {
 				f.panicked(rec, id, v)
 			}
 			f.metrics.requests.WithLabelValues(rec.class()).Inc()
+			if !forOperators(r.URL.Path) {
+				f.metrics.clientRequests.WithLabelValues(rec.class()).Inc()
+			}
 			took := rec.answered().Sub(began)
 			f.metrics.latency.WithLabelValues(routeOf(r)).Observe(took.Seconds())
 			f.logRequest(r, id, rec.code(), took)
@@ -55,6 +58,11 @@ func (f *Front) Wrap(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(rec, r)
 	})
+}
+
+// forOperators reports whether path is that of a probe, the metrics, the profiler or administration.
+func forOperators(path string) bool {
+	return path == "/livez" || path == "/readyz" || path == "/metrics" || strings.HasPrefix(path, "/admin/") || strings.HasPrefix(path, "/debug/")
 }
 
 // routeOf returns the route pattern that matched r, for use as a metric label. It never returns text from the client.

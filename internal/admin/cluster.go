@@ -280,17 +280,20 @@ func holders(t *topology.Table, u presence.UserID) *UserReport {
 var (
 	memberInfoDesc = prometheus.NewDesc("rollcall_member_info",
 		"1 for each member that this node knows, itself included. Join on peer to show names in place of ids.", []string{"peer", "name", "version"}, nil)
-	keyInfoDesc = prometheus.NewDesc("rollcall_gossip_key_primary",
+	nodeInfoDesc = prometheus.NewDesc("rollcall_node_info", "Always 1. Join on instance to show this node's name in place of its address.", []string{"name"}, nil)
+	keyInfoDesc  = prometheus.NewDesc("rollcall_gossip_key_primary",
 		"For each gossip key of this node: 1 if it encrypts, 0 if it only decrypts.", []string{"fingerprint"}, nil)
 )
 
 func (*clusterView) Describe(out chan<- *prometheus.Desc) {
 	out <- memberInfoDesc
+	out <- nodeInfoDesc
 	out <- keyInfoDesc
 }
 
 // Collect exports the members' names and versions, and this node's gossip keys.
 func (v *clusterView) Collect(out chan<- prometheus.Metric) {
+	out <- prometheus.MustNewConstMetric(nodeInfoDesc, prometheus.GaugeValue, 1, cmp.Or(v.Profile.Name, v.ID))
 	known := []gossip.Peer{{Member: topology.Member{ID: v.ID}, Profile: v.Profile}}
 	if g := v.Gossip(); g != nil {
 		known = g.Status().Members

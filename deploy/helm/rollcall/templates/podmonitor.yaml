@@ -11,4 +11,6 @@ spec:
     matchLabels: {{- include "rollcall.selector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: admin
+      relabelings: # alerts then name the pod, not its address
+        - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 {{- end }}
