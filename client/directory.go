@@ -12,6 +12,9 @@ import (
 // Person is an entry in the directory of the token's tenant.
 type Person = messages.PersonJSON
 
+// Account has the names by which other systems know a [Person].
+type Account = messages.AccountJSON
+
 // Group is a group in the directory of the token's tenant.
 type Group = messages.GroupJSON
 

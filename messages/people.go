@@ -14,6 +14,15 @@ type PersonJSON struct {
 	Phone      string `json:"phone,omitempty"`
 	TimeZone   string `json:"timeZone,omitempty"` // an IANA name, or an offset such as +01:00
 	Photo      string `json:"photo,omitempty"`    // identifies the current photo; empty if there is none
+
+	// Account is set only in the lists of people that an application reads, and only if the person has such names.
+	Account *AccountJSON `json:"account,omitempty"`
+}
+
+// AccountJSON has the names by which other systems, such as a calendar server, know a person.
+type AccountJSON struct {
+	Login     string   `json:"login,omitempty"`     // the user name in the directory's source
+	Addresses []string `json:"addresses,omitempty"` // mail addresses besides the main one
 }
 
 // GroupJSON is the JSON form of a group in a tenant's directory.

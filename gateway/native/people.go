@@ -173,7 +173,11 @@ func (r *directoryRequest) search(group string) (none listPage[messages.PersonJS
 		return none, err
 	}
 	page, err := r.directory.People(directory.Query{Text: q.Get("q"), Group: group, Cursor: q.Get("cursor"), Limit: size, Count: true})
-	return listPage[messages.PersonJSON]{convert(page.Items, wire.Person), page.Total, page.Next}, directories.ClientError(err)
+	form := wire.Person
+	if r.id.Application {
+		form = wire.PersonWithAccount
+	}
+	return listPage[messages.PersonJSON]{convert(page.Items, form), page.Total, page.Next}, directories.ClientError(err)
 }
 
 // lookUp returns the people whom the query names, in its order and without the unknown ones.

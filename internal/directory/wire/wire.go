@@ -15,6 +15,16 @@ func Person(p directory.Person) messages.PersonJSON {
 	}
 }
 
+// PersonWithAccount is like Person, but adds the names by which a connector finds p in another system. They are left
+// out unless an administrator maintains the entry, because a user may be able to choose the name in their token.
+func PersonWithAccount(p directory.Person) messages.PersonJSON {
+	out := Person(p)
+	if p.Source.Listed() && (p.UserName != "" || len(p.Addresses) > 0) {
+		out.Account = &messages.AccountJSON{Login: p.UserName, Addresses: p.Addresses}
+	}
+	return out
+}
+
 // Group returns the JSON form of g.
 func Group(g directory.Group) messages.GroupJSON {
 	return messages.GroupJSON{ID: g.ID, Name: g.Name, Description: g.Description, Mail: g.Mail, Members: g.Members}

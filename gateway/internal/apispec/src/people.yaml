@@ -90,6 +90,10 @@ components:
         phone: *text
         timeZone: {type: string, description: "An IANA name, or an offset."}
         photo: {type: string, description: Identifies the current photo. Missing if there is none.}
+        account:
+          type: object
+          description: The names by which other systems know the person. Only applications get it, in lists and searches.
+          properties: {login: *text, addresses: {type: array, items: *text}}
     PersonWithGroups:
       type: object
       required: [user, name, groups]
