@@ -3,6 +3,7 @@ package users
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -136,7 +137,7 @@ func (d *Digests) Complete() bool { return d.unknown.Load() == 0 }
 
 // Advance makes the writer compute part of an unknown digest. Call it every ScanPeriod until it returns false.
 func (d *Digests) Advance() (more bool) {
-	if d.Complete() {
+	if d.Complete() || d.cfg.Failure.Err() != nil {
 		return false
 	}
 	d.setIdle(true)
@@ -150,7 +151,12 @@ func (d *Digests) setIdle(idle bool) {
 	d.idle = idle
 }
 
+// Pending reports whether Work has something to do. After the store has failed it never has, because Work could not
+// finish it and the writer would call it without a pause.
 func (d *Digests) Pending() bool {
+	if d.cfg.Failure.Err() != nil {
+		return false
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.asked) > 0 || d.idle
@@ -210,8 +216,11 @@ func (d *Digests) rescan(shard uint16) {
 	d.request(shard)
 }
 
-// skip abandons the scan of a shard until a caller requests it.
+// skip abandons the scan of a shard until a caller requests it again.
 func (d *Digests) skip(shard uint16) {
+	d.mu.Lock()
+	d.asked = slices.DeleteFunc(d.asked, func(asked uint16) bool { return asked == shard })
+	d.mu.Unlock()
 	if d.scan = nil; d.first == shard {
 		d.first++
 	}
