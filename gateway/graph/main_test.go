@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -89,7 +90,9 @@ func (w *world) pass(d time.Duration, users ...presence.UserID) {
 	w.now = w.now.Add(d)
 	w.mu.Unlock()
 	w.wheel.Advance(w.time())
-	for _, u := range users { // an empty publish returns only after the pending writes are stored
+	// An actor that sets its timer while the wheel advances misses this tick, and no other follows. The first empty
+	// publish makes it commit what is due, but is answered before that. The second is answered after the commit.
+	for _, u := range slices.Repeat(users, 2) {
 		if _, err := w.actors.Publish(w.t.Context(), u, actors.Publish{}); err != nil {
 			w.t.Fatal(err)
 		}

@@ -45,6 +45,9 @@ func TestLimits(t *testing.T) {
 				return
 			}
 			neighbour := connect(t, n.Node, "carol", "neighbour")
+			// The welcome precedes the read of the stored watch list. If a row stopped the actors during that read, the node
+			// would send the neighbour to another gateway.
+			neighbour.watch(1)
 			row.cross(t, n)
 			neighbour.send(map[string]any{"type": "ping"})
 			if m := neighbour.next(); m.Type != "pong" {
@@ -56,6 +59,7 @@ func TestLimits(t *testing.T) {
 
 var limitRows = map[string]limitRow{
 	"backlog":       {cross: crossBacklog},
+	"plans":         {cross: crossPlans},
 	"group-watches": {cross: crossGroupWatches},
 	"group-window":  {cross: crossGroupWindow},
 	"token-size": {cross: func(t *testing.T, n *clocked) {

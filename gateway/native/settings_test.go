@@ -110,8 +110,7 @@ func TestPlansAndTimes(t *testing.T) {
 	answers(t, call(t, http.MethodGet, plans, alice, ""), 200, `"plans":[]`)
 }
 
-func TestPlansAreLimited(t *testing.T) {
-	n := gatewaytest.Start(t, gatewaytest.Options{})
+func crossPlans(t *testing.T, n *clocked) {
 	alice, _ := devissuer.Find("alice")
 	u, end := presence.UserID{Tenant: alice.Tenant, MRI: gatewaytest.MRI(t, "alice")}, time.Now().Add(time.Hour)
 	var p actors.Publish
