@@ -37,7 +37,7 @@ linters:
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved]
         values:
-          files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,inbound,norace,order,parse,pause,rawsocket,skip,spelling}/**", "!$test"]
+          files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,inbound,norace,order,parse,pause,rawsocket,recent,skip,spelling}/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/internal/pause]
@@ -61,7 +61,7 @@ linters:
           allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter,
             rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/internal/backlog,
             rollcall/internal/inbound, rollcall/internal/order, rollcall/internal/parse, rollcall/internal/pause,
-            rollcall/internal/rawsocket, rollcall/internal/spelling, rollcall/persistence]
+            rollcall/internal/rawsocket, rollcall/internal/recent, rollcall/internal/spelling, rollcall/persistence]
         # Connectors and the agent reach a node only through the public API and the Go SDK.
         connectors:
           files: ["${base-path}/internal/{connectors,agent}/**", "!$test"]

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"rollcall/internal/recent"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -217,22 +218,19 @@ func (n *Server) leave(t presence.TenantID) {
 	}
 }
 
-// latestUsers is the capacity of each of the two maps in latestVersions.
+// latestUsers is the minimum number of recently changed users that latestVersions remembers.
 const latestUsers = 4096
 
 // latestVersions remembers the newest delivered version of each recently changed user.
 type latestVersions struct {
-	recent, older map[presence.UserID]presence.Version
+	versions recent.Map[presence.UserID, presence.Version]
 }
 
 // filter removes the changes whose version was just delivered, and marks older ones as Late. It reuses page's memory.
 func (l *latestVersions) filter(page []Change) []Change {
 	kept := page[:0]
 	for _, c := range page {
-		before, ok := l.recent[c.User]
-		if !ok {
-			before, ok = l.older[c.User]
-		}
+		before, ok := l.versions.Get(c.User)
 		if ok && c.Version == before {
 			continue
 		}
@@ -240,10 +238,7 @@ func (l *latestVersions) filter(page []Change) []Change {
 			kept = append(kept, c)
 			continue
 		}
-		if l.recent == nil || len(l.recent) >= latestUsers {
-			l.older, l.recent = l.recent, make(map[presence.UserID]presence.Version)
-		}
-		l.recent[c.User] = c.Version
+		l.versions.PutBounded(c.User, c.Version, latestUsers)
 		kept = append(kept, c)
 	}
 	return kept

@@ -117,8 +117,8 @@ func TestRepeatedChangesAreDroppedAndOlderOnesMarkedLate(t *testing.T) {
 	for n := range 3 * latestUsers {
 		r.filter([]Change{{User: presence.UserID{Tenant: home, MRI: fmt.Sprint(n)}, Version: 1}})
 	}
-	if n := len(r.recent) + len(r.older); n > 2*latestUsers {
-		t.Errorf("%d users are remembered", n)
+	if _, ok := r.versions.Get(presence.UserID{Tenant: home, MRI: "0"}); ok {
+		t.Errorf("the first of %d users is still remembered", 3*latestUsers)
 	}
 }
 

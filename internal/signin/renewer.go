@@ -13,6 +13,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/recent"
 	"rollcall/messages"
 	"rollcall/panics"
 )
@@ -41,10 +42,10 @@ type renewer struct {
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 
-	mu         sync.Mutex
-	closed     bool
-	queues     map[string][]request // by session id; a session has an entry while its worker runs
-	young, old map[string]state
+	mu     sync.Mutex
+	closed bool
+	queues map[string][]request // by session id; a session has an entry while its worker runs
+	states recent.Map[string, state]
 }
 
 type request struct {
@@ -53,7 +54,7 @@ type request struct {
 }
 
 func newRenewer(node *cluster.Node, p *panics.Log, use func(context.Context, *state, *messages.UsePageSession) *messages.PageToken) *renewer {
-	r := &renewer{node: node, panics: p, use: use, queues: map[string][]request{}, young: map[string]state{}}
+	r := &renewer{node: node, panics: p, use: use, queues: map[string][]request{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	cluster.Handle(node, func(_ string, m *messages.UsePageSession, reply func(proto.Message)) { r.enqueue(request{m, reply}) })
 	return r
@@ -146,19 +147,14 @@ func (r *renewer) next(id string) (q request, st state, ok bool) {
 		return q, st, false
 	}
 	r.queues[id] = queue[1:]
-	if st, ok = r.young[id]; !ok {
-		st = r.old[id]
-	}
+	st, _ = r.states.Get(id)
 	return queue[0], st, true
 }
 
 func (r *renewer) remember(id string, st state) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.young) >= generation {
-		r.old, r.young = r.young, map[string]state{}
-	}
-	r.young[id] = st
+	r.states.PutBounded(id, st, generation)
 }
 
 func (r *renewer) close() {

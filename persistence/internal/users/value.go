@@ -10,6 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"rollcall/internal/recent"
 	"rollcall/messages"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/writer"
@@ -230,35 +231,33 @@ const valueCacheBytes = 16 << 20
 // valueCache holds the most recently written presence values, which saves the writer a lookup in Badger. Cached slices
 // are never modified, so a slice's address identifies its content. Only the writer's goroutine puts and removes values.
 type valueCache struct {
-	mu         sync.RWMutex
-	young, old map[uint64][]byte // keyed by UserID.Hash
-	bytes      int               // approximate size of young
+	mu     sync.RWMutex
+	values recent.Map[uint64, []byte] // keyed by UserID.Hash
+	bytes  int                        // approximate size of the young generation
 }
 
 func (r *valueCache) get(user uint64) []byte {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if value, ok := r.young[user]; ok {
-		return value
-	}
-	return r.old[user]
+	value, _ := r.values.Get(user)
+	return value
 }
 
 func (r *valueCache) put(user uint64, value []byte) {
 	const entry = 64
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.bytes += len(value) + entry; r.bytes > valueCacheBytes || r.young == nil {
-		r.old, r.young, r.bytes = r.young, make(map[uint64][]byte), len(value)+entry
+	if r.bytes += len(value) + entry; r.bytes > valueCacheBytes {
+		r.values.Rotate()
+		r.bytes = len(value) + entry
 	}
-	r.young[user] = value
+	r.values.Put(user, value)
 }
 
 func (r *valueCache) remove(user uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.young, user)
-	delete(r.old, user)
+	r.values.Delete(user)
 }
 
 const (
