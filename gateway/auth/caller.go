@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -125,15 +126,14 @@ func (t *token) checkUser() error {
 	return nil
 }
 
-// userGUID returns the GUID in a user claim, or false if the value must be treated as a name. Except in oid, a
-// name-derived GUID is treated as a name. Otherwise a user could choose another user's GUID as their name and become
-// that user.
+// userGUID returns the GUID in a user claim, or false if the value must be treated as a name. Users cannot choose their
+// oid, so any GUID is accepted there.
 func userGUID(claim, value string) (string, bool) {
 	if claim == "oid" {
 		return presence.GUIDText(value)
 	}
-	guid, ok := exactGUID(value)
-	return guid.String(), ok && !presence.IsNameGUID(guid)
+	guid, ok := parse.ClaimedGUID(value, true)
+	return guid.String(), ok
 }
 
 // clientClaims identify the client that requested a token. Users' tokens have them too.

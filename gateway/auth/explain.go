@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"rollcall/internal/parse"
 	"rollcall/messages"
 )
 
@@ -210,7 +211,7 @@ func (t *token) proposeIssuer(d *draft) bool {
 }
 
 func (t *token) proposeTenant(d *draft) bool {
-	_, isGUID := exactGUID(t.claims.id("tid"))
+	_, isGUID := parse.ExactGUID(t.claims.id("tid"))
 	switch {
 	case t.from.Tenant != "" || t.from.TenantClaim != "" || isGUID:
 		return false
@@ -224,7 +225,7 @@ func (t *token) proposeTenant(d *draft) bool {
 // issuer uses.
 func (t *token) setTenant(d *draft) bool {
 	tid := t.claims.id("tid")
-	if _, isGUID := exactGUID(tid); isGUID {
+	if _, isGUID := parse.ExactGUID(tid); isGUID {
 		return d.set("tenant", tid, "The token's tid. The issuer can then speak for this tenant alone.")
 	}
 	if tid != "" {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 
@@ -80,19 +81,12 @@ func hostOf(iss string) string {
 	return iss
 }
 
-// exactGUID parses a GUID in the canonical form that issuers use. It refuses the looser forms that ParseTenant accepts
-// from people.
-func exactGUID(s string) (presence.TenantID, bool) {
-	id, err := presence.ParseTenant(s)
-	return id, err == nil && strings.EqualFold(id.String(), s)
-}
-
 func (t *token) tenantClaim() string { return cmp.Or(t.from.TenantClaim, "tid") }
 
 func (t *token) checkTenant() error {
 	claim := t.tenantClaim()
 	value := t.claims.id(claim)
-	guid, isGUID := exactGUID(value)
+	guid, isGUID := parse.ExactGUID(value)
 	switch {
 	case t.from.Tenant != "" && !isGUID:
 		t.id.Tenant = t.from.pinned

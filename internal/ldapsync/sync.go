@@ -36,23 +36,17 @@ type Config struct {
 	Interval time.Duration
 }
 
-// Directory is the part of the directory service that a Syncer uses.
-type Directory interface {
-	Of(presence.TenantID) *directory.Snapshot
-	Update(context.Context, presence.TenantID, func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error)
-}
-
 // Syncer runs the syncs of one node, one at a time.
 type Syncer struct {
 	config    Config
-	directory Directory
+	directory directory.Store
 	tenant    func(name string) (t presence.TenantID, hasNames bool, err error)
 	turn      chan struct{}
 	failing   atomic.Bool
 }
 
 // New returns a Syncer. tenant resolves Config.Tenant, and reports whether its tokens may identify users by name.
-func New(c Config, d Directory, tenant func(name string) (t presence.TenantID, hasNames bool, err error)) *Syncer {
+func New(c Config, d directory.Store, tenant func(name string) (t presence.TenantID, hasNames bool, err error)) *Syncer {
 	return &Syncer{config: c, directory: d, tenant: tenant, turn: make(chan struct{}, 1)}
 }
 

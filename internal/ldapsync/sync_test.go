@@ -14,6 +14,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/directorytest"
 	"rollcall/internal/ldapsync/ldaptest"
 	"rollcall/presence"
 )
@@ -22,32 +23,25 @@ var tenant = presence.TenantID{1}
 
 const base, reader = ldaptest.Base, ldaptest.Reader
 
-// memory is a Directory whose updates come from one goroutine at a time.
-type memory struct {
-	*directory.Snapshot
+// announcing is a directory store that sends to a channel after each update.
+type announcing struct {
+	directorytest.Memory
 	updated chan struct{}
 }
 
-func (m *memory) Of(presence.TenantID) *directory.Snapshot { return m.Snapshot }
-
-func (m *memory) Update(_ context.Context, _ presence.TenantID, f func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error) {
-	change, _ := f(m.Snapshot)
-	plan, err := m.Plan(change)
-	if err != nil {
-		return directory.Summary{}, err
+func (a announcing) Update(ctx context.Context, t presence.TenantID, derive func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error) {
+	summary, err := a.Memory.Update(ctx, t, derive)
+	if a.updated != nil {
+		a.updated <- struct{}{}
 	}
-	m.Snapshot = plan.Result
-	if m.updated != nil {
-		m.updated <- struct{}{}
-	}
-	return plan.Summary, nil
+	return summary, err
 }
 
 // site is a running slapd and a directory to fill from it.
 type site struct {
 	*testing.T
 	config Config
-	memory *memory
+	store  announcing
 	admin  *ldap.Conn
 }
 
@@ -71,7 +65,7 @@ func crowd(n int) (ldif string) {
 
 func startSite(t *testing.T, settings, ldif string) *site {
 	server := ldaptest.Start(t, settings, ldif)
-	s := &site{T: t, memory: &memory{Snapshot: directory.New(tenant, true)}, config: Config{
+	s := &site{T: t, store: announcing{Memory: directorytest.Memory{tenant: directory.New(tenant, true)}}, config: Config{
 		URL: server.URL, StartTLS: true, CAFile: server.CAFile, BindDN: reader, PasswordFile: server.PasswordFile,
 		Base: base, UserAttribute: "uid", Interval: time.Hour,
 		PeopleFilter: "(objectClass=person)", GroupsFilter: "(|(objectClass=groupOfNames)(objectClass=posixGroup))",
@@ -85,7 +79,7 @@ func startSite(t *testing.T, settings, ldif string) *site {
 }
 
 func (s *site) syncer() *Syncer {
-	return New(s.config, s.memory, func(string) (presence.TenantID, bool, error) { return tenant, true, nil })
+	return New(s.config, s.store, func(string) (presence.TenantID, bool, error) { return tenant, true, nil })
 }
 
 func (s *site) sync(o Options) Report {
@@ -97,13 +91,13 @@ func (s *site) sync(o Options) Report {
 
 func (s *site) person(uid string) directory.Person {
 	u, _ := presence.NamedUser(tenant, uid)
-	p, _ := s.memory.Person(u)
+	p, _ := s.store.Of(tenant).Person(u)
 	return p
 }
 
 func (s *site) members(group string) (names []string) {
-	for u := range s.memory.Members(s.memory.FindGroups(directory.FieldName, group)[0].ID) {
-		p, _ := s.memory.Person(u)
+	for u := range s.store.Of(tenant).Members(s.store.Of(tenant).FindGroups(directory.FieldName, group)[0].ID) {
+		p, _ := s.store.Of(tenant).Person(u)
 		names = append(names, p.UserName)
 	}
 	return slices.Sorted(slices.Values(names))
@@ -124,8 +118,8 @@ func TestPeopleGroupsAndPhotosAreCopied(t *testing.T) {
 		"dn: cn=outer,"+base+"\nobjectClass: groupOfNames\ncn: outer\nmember: UID=Ada, DC=example, DC=com\nmember: cn=inner,"+base+"\n\n"+
 		"dn: cn=inner,"+base+"\nobjectClass: groupOfNames\ncn: inner\nmember: uid=bob,"+base+"\nmember: cn=outer,"+base+"\nmember: uid=gone,"+base+"\n\n"+
 		"dn: cn=posix,"+base+"\nobjectClass: posixGroup\ncn: posix\ngidNumber: 1\nmemberUid: eve\n\n")
-	if r := s.sync(Options{DryRun: true}); r.Added != 3 || s.memory.Counts().People != 0 {
-		t.Errorf("a dry run reports %+v and stores %+v", r, s.memory.Counts())
+	if r := s.sync(Options{DryRun: true}); r.Added != 3 || s.store.Of(tenant).Counts().People != 0 {
+		t.Errorf("a dry run reports %+v and stores %+v", r, s.store.Of(tenant).Counts())
 	}
 	r := s.sync(Options{})
 	ada := s.person("ada")
@@ -158,7 +152,7 @@ func TestFailedOrShortReadChangesNothing(t *testing.T) {
 		t.Fatalf("got %+v", r)
 	}
 	s.remove("p0")
-	good, before := s.config, s.memory.Snapshot
+	good, before := s.config, s.store.Of(tenant)
 	for want, spoil := range map[string]func(*Config){
 		"size limit":          func(c *Config) { c.BindDN, c.PasswordFile = "", "" }, // slapd gives others 500 entries
 		"Invalid Credentials": func(c *Config) { c.BindDN = ldaptest.Manager },
@@ -169,7 +163,7 @@ func TestFailedOrShortReadChangesNothing(t *testing.T) {
 		spoil(&s.config)
 		syncer := s.syncer()
 		_, err := syncer.Sync(t.Context(), Options{RemoveMissing: true})
-		if !errors.Is(err, ErrSource) || !strings.Contains(err.Error(), want) || !syncer.Failing() || s.memory.Snapshot != before {
+		if !errors.Is(err, ErrSource) || !strings.Contains(err.Error(), want) || !syncer.Failing() || s.store.Of(tenant) != before {
 			t.Errorf("got %v, want an error about %s and no change", err, want)
 		}
 	}
@@ -184,19 +178,19 @@ func TestLeaversAreDeactivatedUnlessTooManyAreMissing(t *testing.T) {
 	}
 	for _, filter := range []string{"(uid=p1*)", "(uid=nobody)"} {
 		s.config.PeopleFilter = filter
-		if r := s.sync(Options{}); !r.HeldBack || (r.People == 0) != (r.Problems == 1) || s.memory.Counts().People != 19 || len(s.members("team")) != 2 {
-			t.Errorf("%s: %+v, %+v", filter, r, s.memory.Counts())
+		if r := s.sync(Options{}); !r.HeldBack || (r.People == 0) != (r.Problems == 1) || s.store.Of(tenant).Counts().People != 19 || len(s.members("team")) != 2 {
+			t.Errorf("%s: %+v, %+v", filter, r, s.store.Of(tenant).Counts())
 		}
 	}
 	s.config.PeopleFilter = "(uid=p1*)"
-	if r := s.sync(Options{RemoveMissing: true}); r.Deleted != 9 || s.memory.Counts().People != 11 || s.memory.Counts().Inactive != 0 || len(s.members("team")) != 1 {
-		t.Errorf("on request: %+v, %+v", r, s.memory.Counts())
+	if r := s.sync(Options{RemoveMissing: true}); r.Deleted != 9 || s.store.Of(tenant).Counts().People != 11 || s.store.Of(tenant).Counts().Inactive != 0 || len(s.members("team")) != 1 {
+		t.Errorf("on request: %+v, %+v", r, s.store.Of(tenant).Counts())
 	}
 }
 
 func TestRunSyncsOnceTheNodeIsReady(t *testing.T) {
 	s := startSite(t, "", crowd(1))
-	s.memory.updated = make(chan struct{})
+	s.store.updated = make(chan struct{})
 	ctx, stop := context.WithCancel(t.Context())
 	done, asked := make(chan struct{}), 0
 	go func() {
@@ -208,10 +202,10 @@ func TestRunSyncsOnceTheNodeIsReady(t *testing.T) {
 			return nil
 		}, slog.New(slog.DiscardHandler))
 	}()
-	<-s.memory.updated
+	<-s.store.updated
 	stop()
 	if <-done; asked != 2 || s.person("p0").UserName != "p0" {
-		t.Errorf("readiness was checked %d times, and the directory has %+v", asked, s.memory.Counts())
+		t.Errorf("readiness was checked %d times, and the directory has %+v", asked, s.store.Of(tenant).Counts())
 	}
 }
 

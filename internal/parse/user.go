@@ -47,11 +47,24 @@ func Application(text string, home presence.TenantID) (id string, tenant presenc
 	return strings.TrimPrefix(id, "28:"), home
 }
 
-// ClaimedUser returns the user who signs in with value in the user claim of their token. names reports whether the
-// tenant's issuer identifies users by name, in which case a GUID of version 5 counts as a name too.
+// ExactGUID parses a GUID in the canonical form that issuers use. It refuses the looser forms that presence.ParseTenant
+// accepts from people.
+func ExactGUID(s string) (presence.TenantID, bool) {
+	id, err := presence.ParseTenant(s)
+	return id, err == nil && strings.EqualFold(id.String(), s)
+}
+
+// ClaimedGUID returns the GUID in a user claim, or false if the value must be treated as a name. names reports whether
+// the issuer identifies users by name. A name-derived GUID is then treated as a name, because otherwise a user could
+// choose another user's GUID as their name and become that user.
+func ClaimedGUID(value string, names bool) (presence.TenantID, bool) {
+	guid, ok := ExactGUID(value)
+	return guid, ok && !(names && presence.IsNameGUID(guid))
+}
+
+// ClaimedUser returns the user who signs in with value in the user claim of their token. See ClaimedGUID for names.
 func ClaimedUser(tenant presence.TenantID, value string, names bool) (presence.UserID, error) {
-	guid, err := presence.ParseTenant(value)
-	if err == nil && strings.EqualFold(guid.String(), value) && !(names && presence.IsNameGUID(guid)) {
+	if guid, ok := ClaimedGUID(value, names); ok {
 		return presence.UserID{Tenant: tenant, MRI: presence.OrgMRI(guid)}, nil
 	}
 	return presence.NamedUser(tenant, value)

@@ -7,7 +7,6 @@ package scim
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,16 +25,10 @@ import (
 // Prefix is the path under which the server must be mounted.
 const Prefix = "/scim/v2"
 
-// Directory is the part of the directory service that the server uses.
-type Directory interface {
-	Of(presence.TenantID) *directory.Snapshot
-	Update(context.Context, presence.TenantID, func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error)
-}
-
 // Config configures a server. All fields are required.
 type Config struct {
 	Base         string // the node's public URL
-	Directory    Directory
+	Directory    directory.Store
 	Authenticate func(*http.Request) (*auth.Identity, error)
 	HasNames     func(presence.TenantID) bool // reports whether the tenant's tokens may identify users by name
 }
@@ -60,7 +53,7 @@ type server struct {
 
 type request struct {
 	*http.Request
-	directory Directory
+	directory directory.Store
 	tenant    presence.TenantID
 	hasNames  bool
 	base      string // the URL of the SCIM service, as the sender uses it

@@ -1,7 +1,6 @@
 package scim
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/directorytest"
 	"rollcall/internal/norace"
 	"rollcall/presence"
 )
@@ -22,32 +22,15 @@ var home, foreign, disabled = presence.TenantID{1}, presence.TenantID{2}, presen
 
 const adaGUID = "0a21f0f2-8d2a-4f8e-bf98-7363c4aed4ef"
 
-// memory is a Directory for one goroutine.
-type memory map[presence.TenantID]*directory.Snapshot
-
-func (m memory) Of(t presence.TenantID) *directory.Snapshot { return m[t] }
-
-func (m memory) Update(_ context.Context, t presence.TenantID, f func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error) {
-	change, err := f(m[t])
-	if err != nil {
-		return directory.Summary{}, err
-	}
-	next, err := m[t].Apply(change)
-	if err == nil {
-		m[t] = next
-	}
-	return directory.Summary{}, err
-}
-
 type sender struct {
 	testing.TB
 	handler http.Handler
-	memory  memory
+	memory  directorytest.Memory
 	token   string
 }
 
 func newSender(t testing.TB) *sender {
-	m := memory{home: directory.New(home, true), foreign: directory.New(foreign, true), disabled: directory.New(disabled, false)}
+	m := directorytest.Memory{home: directory.New(home, true), foreign: directory.New(foreign, true), disabled: directory.New(disabled, false)}
 	callers := map[string]*auth.Identity{
 		"home": {Tenant: home, Scopes: auth.DirectoryWrite}, "foreign": {Tenant: foreign, Scopes: auth.DirectoryWrite},
 		"disabled": {Tenant: disabled, Scopes: auth.DirectoryWrite}, "reader": {Tenant: home, Scopes: auth.DirectoryRead},

@@ -1,0 +1,15 @@
+package directory
+
+import (
+	"context"
+
+	"rollcall/presence"
+)
+
+// Store holds the directories of all tenants. It is what a source such as SCIM or LDAP reads and changes.
+type Store interface {
+	// Of returns the tenant's current directory.
+	Of(presence.TenantID) *Snapshot
+	// Update passes the tenant's current directory to derive, and applies the change that it returns.
+	Update(ctx context.Context, tenant presence.TenantID, derive func(*Snapshot) (Change, error)) (Summary, error)
+}
