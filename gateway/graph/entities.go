@@ -39,6 +39,7 @@ type user struct {
 // group is Graph's group resource. Every group is a security group.
 type group struct {
 	Context         string   `json:"@odata.context,omitempty"`
+	Type            string   `json:"@odata.type,omitempty"` // set in collections of directory objects
 	ID              string   `json:"id"`
 	Description     *string  `json:"description"`
 	DisplayName     string   `json:"displayName"`
@@ -92,11 +93,15 @@ func (u user) selectFrom(s selection) any {
 	if s == nil {
 		return u.basicUser
 	}
-	out := s.of(u).(map[string]any)
-	if u.Type != "" {
-		out["@odata.type"] = u.Type
+	return withType(s.of(u), u.Type)
+}
+
+// withType adds @odata.type, unless it is empty, to an entity whose properties $select has chosen.
+func withType(entity any, odataType string) any {
+	if selected, ok := entity.(map[string]any); ok && odataType != "" {
+		selected["@odata.type"] = odataType
 	}
-	return out
+	return entity
 }
 
 func guidOf(p *directory.Person) string {

@@ -160,7 +160,7 @@ func TestNoQueryOptionIsDropped(t *testing.T) {
 		"$select=id", "$top=0", "$skip=1000", "$count=true", "$orderby=id", "$expand=x", "$deltatoken=x", "$compute=x",
 	}, refusable...)
 	for _, route := range graph.Routes() {
-		if strings.HasPrefix(route, "GET groups") { // the demo directory has none; test/people sends them options
+		if strings.HasPrefix(route, "GET groups") || strings.Contains(route, "memberof") { // the demo directory has no groups; test/people sends them options
 			continue
 		}
 		t.Run(route, func(t *testing.T) {

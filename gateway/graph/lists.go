@@ -11,6 +11,7 @@ import (
 	"rollcall/internal/directories"
 	"rollcall/internal/directory"
 	"rollcall/internal/parse"
+	"rollcall/presence"
 )
 
 // Graph's default and maximum number of directory objects in a page.
@@ -139,14 +140,35 @@ func (c *directoryCall) listPeople() (answer, error) {
 }
 
 func (c *directoryCall) listGroups() (answer, error) {
+	return c.groupsOf(presence.UserID{}, "groups", "")
+}
+
+// listMemberships returns the groups of the person in the path.
+func (c *directoryCall) listMemberships() (answer, error) {
+	p, _, err := c.subjectEntry()
+	if err != nil {
+		return answer{}, err
+	}
+	if strings.HasSuffix(c.name, "/group") {
+		return c.groupsOf(p.User, "groups", "")
+	}
+	return c.groupsOf(p.User, "directoryObjects", "#microsoft.graph.group")
+}
+
+// groupsOf returns a page of a person's groups or, if member is zero, of all groups.
+func (c *directoryCall) groupsOf(member presence.UserID, kind, odataType string) (answer, error) {
 	l, err := readListing(c, groupProperties, groupAttributes)
 	if err != nil {
 		return answer{}, err
 	}
 	page, err := c.listed().Groups(directory.GroupQuery{
-		Text: l.words, Match: l.predicate(), Cursor: l.cursor, Offset: l.skip, Limit: l.limit(), Count: l.count,
+		Text: l.words, Member: member, Match: l.predicate(), Cursor: l.cursor, Offset: l.skip, Limit: l.limit(), Count: l.count,
 	})
-	return l.answer(c, "groups", page, err, func(g *directory.Group) any { return l.selected.of(groupOf(g)) })
+	return l.answer(c, kind, page, err, func(g *directory.Group) any {
+		out := groupOf(g)
+		out.Type = odataType
+		return withType(l.selected.of(out), odataType)
+	})
 }
 
 // listMemberGroups returns the groups in a group. There are none, because the directory stores nested groups flattened.

@@ -130,14 +130,7 @@ func testOf(c odata.Condition) func(string) bool {
 	case odata.EndsWith:
 		return func(value string) bool { return strings.HasSuffix(directory.Fold(value), first) }
 	case odata.Search:
-		wanted := directory.Words(first)
-		return func(value string) bool {
-			words := directory.Words(value + " " + strings.ReplaceAll(value, "'", ""))
-			missing := func(prefix string) bool {
-				return !slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, prefix) })
-			}
-			return (first == "" || len(wanted) > 0) && !slices.ContainsFunc(wanted, missing)
-		}
+		return directory.Matcher(c.Values[0])
 	}
 	if len(c.Values) == 1 {
 		return func(value string) bool { return strings.EqualFold(value, c.Values[0]) }

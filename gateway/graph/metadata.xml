@@ -35,6 +35,8 @@
         <NavigationProperty Name="presence" Type="graph.presence" ContainsTarget="true"/>
         <NavigationProperty Name="photo" Type="graph.profilePhoto" ContainsTarget="true"/>
         <NavigationProperty Name="photos" Type="Collection(graph.profilePhoto)" ContainsTarget="true"/>
+        <NavigationProperty Name="memberOf" Type="Collection(graph.group)"/>
+        <NavigationProperty Name="transitiveMemberOf" Type="Collection(graph.group)"/>
         <NavigationProperty Name="people" Type="Collection(graph.person)" ContainsTarget="true"/>
       </EntityType>
       <EntityType Name="group">

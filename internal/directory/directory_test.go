@@ -93,6 +93,10 @@ func TestSearch(t *testing.T) {
 		Person{DisplayName: "김민준"},
 		Person{DisplayName: "مُحَمَّد"},
 		Person{DisplayName: "किरण"},
+		Person{DisplayName: "Ada Müller", Office: "Köln"},
+		Person{DisplayName: "Bo Mueller"},
+		Person{DisplayName: "Cy Muller"},
+		Person{DisplayName: "A\u030ase Bär"},
 		Person{DisplayName: "Sally Gone", Inactive: true},
 	)
 	for text, want := range map[string]string{
@@ -100,6 +104,8 @@ func TestSearch(t *testing.T) {
 		"sal": "Jürgen Weiß|Siobhán O’Brien", "sal eng": "Siobhán O’Brien", "obrien": "Siobhán O’Brien", "o'bri": "Siobhán O’Brien",
 		"lukasz yildiz": "Łukasz Sørensen-Yıldız", "ｓｏｒｅｎ": "Łukasz Sørensen-Yıldız", "ΟΔΥΣ": "Οδυσσέας Ελύτης", "ελυτης": "Οδυσσέας Ελύτης",
 		"петр": "Пётр Ильин", "ilyin": "Пётр Ильин", "太郎": "山田太郎", "민준": "김민준", "محمد": "مُحَمَّد", "कि": "किरण",
+		"mueller": "Ada Müller|Bo Mueller", "muller": "Ada Müller|Cy Muller", "MÜLL": "Ada Müller|Bo Mueller|Cy Muller", "koeln muller": "Ada Müller",
+		"juergen weiss": "Jürgen Weiß", "soerensen": "Łukasz Sørensen-Yıldız", "aase baer": "A\u030ase Bär", "ase bar": "A\u030ase Bär",
 		"urgen": "", "sally": "", "jurgen brien": "", "*": "", "कर": "",
 	} {
 		if got := strings.Join(namesOf(t, s, Query{Text: text}), "|"); got != want {

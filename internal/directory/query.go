@@ -3,12 +3,14 @@ package directory
 import (
 	"encoding/base64"
 	"strings"
+
+	"rollcall/presence"
 )
 
 // Query selects people. The zero value selects all active ones.
 type Query struct {
 	// Text is a search. Each of its words must begin a word of the person's name, mail address, user name, title,
-	// department or office. Letter case and accents are ignored.
+	// department or office. Letter case and accents are ignored, and a letter such as ü also matches its digraph, ue.
 	Text     string
 	Group    string            // only members of this group
 	Source   Source            // only entries of this source
@@ -25,6 +27,7 @@ type Query struct {
 type GroupQuery struct {
 	Text   string
 	Source Source
+	Member presence.UserID // only the groups of this person, unless it is zero
 	Match  func(Group) bool
 
 	Cursor string
@@ -177,7 +180,14 @@ func (s *Snapshot) Groups(q GroupQuery) (Page[Group], error) {
 		return Page[Group]{}, err
 	}
 	from := p.from()
+	joined := map[*groupEntry]bool{}
+	for _, g := range s.groupsOf(s.user(q.Member)) {
+		joined[g] = true
+	}
 	s.groupNames.Ascend(&groupEntry{sortName: from.name, Group: Group{ID: from.id}}, func(g *groupEntry) bool {
+		if q.Member.MRI != "" && !joined[g] {
+			return true
+		}
 		if q.Source != 0 && g.Source != q.Source || !text.matches(g.words) || q.Match != nil && !q.Match(s.group(g)) {
 			return true
 		}

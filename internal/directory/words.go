@@ -27,7 +27,7 @@ var accents = &unicode.RangeTable{R16: []unicode.Range16{
 
 // Fold returns text in lower case and without accents.
 func Fold(text string) string {
-	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+	if isASCII(text) {
 		return strings.ToLower(text)
 	}
 	text = strings.Map(func(r rune) rune {
@@ -37,6 +37,23 @@ func Fold(text string) string {
 		return unicode.ToLower(r)
 	}, norm.NFKD.String(text))
 	return norm.NFC.String(plainLetters.Replace(text))
+}
+
+// digraphs maps lower-case letters to the pairs that German and the Nordic languages write in their place.
+var digraphs = strings.NewReplacer("ä", "ae", "ö", "oe", "ü", "ue", "ø", "oe", "å", "aa")
+
+// spelledOut returns text with digraphs in place of letters such as ü. It reports false if text has no such letter.
+func spelledOut(text string) (string, bool) {
+	if isASCII(text) {
+		return "", false
+	}
+	text = norm.NFC.String(strings.ToLower(text))
+	spelled := digraphs.Replace(text)
+	return spelled, spelled != text
+}
+
+func isASCII(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })
 }
 
 // unspaced are the scripts that put no space between the parts of a name. Each of their characters is a word.
@@ -76,12 +93,13 @@ const maxWords = 4 << 10
 // words of the name, by which entries are sorted.
 func searchText(name string, others ...string) (text string, nameSize int) {
 	var b strings.Builder
-	name = Fold(name)
-	words := split(make([]string, 0, 32), name)
+	folded := Fold(name)
+	words := split(make([]string, 0, 32), folded)
 	named := len(words)
-	words = split(words, strings.ReplaceAll(name, "'", "")) // "obrien" finds O'Brien
+	words = split(words, strings.ReplaceAll(folded, "'", "")) // "obrien" finds O'Brien
+	words = splitSpelledOut(words, name)
 	for _, field := range others {
-		words = split(words, Fold(field))
+		words = splitSpelledOut(split(words, Fold(field)), field)
 	}
 	for i, w := range words {
 		if b.Len()+len(w) < maxWords && (i < named || !slices.Contains(words[:i], w)) {
@@ -93,6 +111,14 @@ func searchText(name string, others ...string) (text string, nameSize int) {
 		}
 	}
 	return b.String(), nameSize
+}
+
+// splitSpelledOut appends the second spelling of the words of a text, if they have one, so that "mueller" finds Müller.
+func splitSpelledOut(list []string, text string) []string {
+	if spelled, ok := spelledOut(text); ok {
+		return split(list, Fold(spelled))
+	}
+	return list
 }
 
 // signature is a Bloom filter of all prefixes of the words in a text. It lets a search skip nearly every entry
@@ -115,8 +141,9 @@ func signatureOf(words string) (s signature) {
 
 // pattern is a parsed search text. The zero value matches everything.
 type pattern struct {
-	prefixes []string // each begins with a space
-	bits     signature
+	prefixes []string  // each begins with a space
+	spelled  []string  // the prefixes with digraphs, so that "müller" finds Mueller; nil if they are the same
+	bits     signature // the bits that every match has, in either spelling
 }
 
 // maxPrefixes is the maximum number of distinct words in a search.
@@ -126,19 +153,40 @@ func parsePattern(text string) (p pattern, err error) {
 	if len(text) > utf8.UTFMax*MaxText {
 		return p, refuse(ErrInvalid, "search", "has more than %d characters", MaxText)
 	}
-	words := split(nil, Fold(text))
+	if p.prefixes = prefixesOf(text); len(p.prefixes) > maxPrefixes {
+		return pattern{}, refuse(ErrInvalid, "search", "has more than %d words", maxPrefixes)
+	}
+	p.bits = signatureOf(strings.Join(p.prefixes, ""))
+	if spelled, ok := spelledOut(text); ok {
+		p.spelled = prefixesOf(spelled)
+		for i, bits := range signatureOf(strings.Join(p.spelled, "")) {
+			p.bits[i] &= bits
+		}
+	}
+	return p, nil
+}
+
+// prefixesOf returns the distinct words of a search text, each after a space.
+func prefixesOf(text string) []string {
+	words := Words(text)
 	if text = strings.TrimSpace(text); len(words) == 0 && text != "" {
 		words = []string{text} // the text is only punctuation, so this search matches nothing
 	}
+	for i, w := range words {
+		words[i] = " " + w
+	}
 	slices.Sort(words)
-	if words = slices.Compact(words); len(words) > maxPrefixes {
-		return p, refuse(ErrInvalid, "search", "has more than %d words", maxPrefixes)
+	return slices.Compact(words)
+}
+
+// Matcher returns a function that reports whether a search, as in Query.Text, matches one text. A search that exceeds
+// the limits matches nothing.
+func Matcher(search string) func(text string) bool {
+	p, err := parsePattern(search)
+	return func(text string) bool {
+		words, _ := searchText(text)
+		return err == nil && p.matches(words)
 	}
-	for _, w := range words {
-		p.prefixes = append(p.prefixes, " "+w)
-	}
-	p.bits = signatureOf(strings.Join(p.prefixes, ""))
-	return p, nil
 }
 
 func (p *pattern) mayMatch(s *signature) bool {
@@ -146,7 +194,11 @@ func (p *pattern) mayMatch(s *signature) bool {
 }
 
 func (p *pattern) matches(words string) bool {
-	for _, prefix := range p.prefixes {
+	return containsAll(words, p.prefixes) || p.spelled != nil && containsAll(words, p.spelled)
+}
+
+func containsAll(words string, prefixes []string) bool {
+	for _, prefix := range prefixes {
 		if !strings.Contains(words, prefix) {
 			return false
 		}

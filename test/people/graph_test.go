@@ -26,6 +26,8 @@ func TestGraphQueries(t *testing.T) {
 		"me/people?$filter=personType/subclass eq 'PersonalContact'":                                               "", "me/people?$search=cleo@example.com": "Cléo",
 		"groups": "Board,Sales", "groups/" + sales: "Sales", "groups?$filter=groupTypes/any(c:c+eq+'Unified')": "",
 		"groups?$filter=(startswith(displayName,'s') or startswith(mailNickname,'s') or startswith(mail,'s')) and (mailEnabled eq true and securityEnabled eq true)": "Sales",
+		"users/bert@example.com/memberOf": "Sales", "users/" + guid(3) + "/transitiveMemberOf/microsoft.graph.group?$search=\"displayName:sal\"": "Sales",
+		"users/" + guid(2) + "/memberOf?$filter=displayName eq 'Board'": "",
 		members: "Bert,Cléo", members + "/microsoft.graph.group": "",
 		"groups/" + sales + "/transitiveMembers/microsoft.graph.user?$filter=startswith(displayName,'o'n') or startswith(surname,'o'n')": "Bert",
 	} {
@@ -40,6 +42,8 @@ func TestGraphQueries(t *testing.T) {
 		"users?$filter=contains(mail,'x')":                     `^400.*the function \\"contains`,
 		"users?$filter=mail eq 'x":                             `^400.*text in apostrophes`,
 		`users?$search="mail:x`:                                `^400.*\$search: .*closing quotation mark`,
+		"users/" + guid(2) + "/memberOf?$select=id":            `#directoryObjects","value":\[{"@odata.type":"#microsoft.graph.group","id":"` + sales + `"}\]`,
+		"users/" + guid(4) + "/memberOf":                       "^404.*Request_ResourceNotFound",
 		"users?$skiptoken=!":                                   `^400.*\$skiptoken`,
 		"users/" + guid(4):                                     "^404.*Request_ResourceNotFound",
 		"groups/" + guid(7) + "/members":                       "^404.*Request_ResourceNotFound",
@@ -48,6 +52,22 @@ func TestGraphQueries(t *testing.T) {
 	} {
 		n.has(n.get("/v1.0/"+url, me), want)
 	}
+}
+
+func TestGraphListsOwnGroups(t *testing.T) {
+	t.Parallel()
+	n := start(t, nil).fill()
+	n.lists("/v1.0/me/memberOf", token(2), "Sales")
+	n.lists("/v1.0/me/memberOf?$skip=1", token(2), "")
+	n.has(n.get("/v1.0/me/memberOf?$top=0&$count=true", token(2)), `"@odata.count":1,"value":\[\]`)
+	n.lists("/v1.0/me/memberOf", token(9), "") // this user is in no source
+}
+
+func TestGraphSearchKnowsDigraphs(t *testing.T) {
+	t.Parallel()
+	n := start(t, nil)
+	n.apply(home, directory.Change{People: []directory.Person{{User: user(2), DisplayName: "Müller", Source: directory.CSV}}})
+	n.lists(`/v1.0/users?$search="displayName:mueller"`, token(1), "Müller")
 }
 
 func TestGraphPagesAlsoInABatch(t *testing.T) {

@@ -71,6 +71,10 @@ func fictionalCompany(c *client) {
 		c.find("Amara", c.call(200, "alice", "GET", members+"/user", ""))
 		c.find(`"value":\[\]`, c.call(200, "alice", "GET", members+"/group", ""))
 	}
+	for _, groups := range []string{"/memberOf", "/memberOf/group", "/transitiveMemberOf", "/transitiveMemberOf/group"} {
+		c.find("Engineering", c.call(200, "alice", "GET", "/v1.0/users/"+strings.TrimPrefix(amara, "8:orgid:")+groups, ""))
+		c.call(200, "alice", "GET", "/v1.0/me"+groups, "")
+	}
 }
 
 func page(c *client) {

@@ -107,6 +107,8 @@ func (m *maker) presence(c *Call) string {
 var directory = []string{
 	"me", "me/photo", "me/photo/$value", "users", "users/{{guid}}", "users/{{guid}}/photo", "users/{{guid}}/photo/$value",
 	"me/photos/48x48", "me/photos/48x48/$value", "users/{{guid}}/photos/48x48", "users/{{guid}}/photos/48x48/$value", "me/people",
+	"me/memberOf", "me/memberOf/group", "me/transitiveMemberOf", "me/transitiveMemberOf/group",
+	"users/{{guid}}/memberOf", "users/{{guid}}/memberOf/group", "users/{{guid}}/transitiveMemberOf", "users/{{guid}}/transitiveMemberOf/group",
 	"groups", "groups/{{guid}}", "groups/{{guid}}/members", "groups/{{guid}}/members/user", "groups/{{guid}}/members/group",
 	"groups/{{guid}}/transitiveMembers", "groups/{{guid}}/transitiveMembers/user", "groups/{{guid}}/transitiveMembers/group",
 }
