@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"rollcall/messages"
 	"rollcall/persistence/internal/backup"
 	"rollcall/persistence/internal/badgerdb"
 )
@@ -61,6 +62,8 @@ type RestoreConfig struct {
 	Store   Config   // configures the new store; its Dir, NoSync and Fatal are ignored
 	// Progress, if not nil, is called periodically from one goroutine.
 	Progress func(RestoreProgress)
+	// Row, if not nil, is called from one goroutine with every row in the backups, including outdated copies.
+	Row func(*messages.Row)
 }
 
 // Restore creates a store with a new identity from backups, merging all copies of each user. It returns when the store
@@ -70,7 +73,7 @@ func Restore(ctx context.Context, c RestoreConfig) (report RestoreReport, err er
 	cfg.NoSync, cfg.Fatal = true, func(error) {} // the restore syncs all files at its end, and its writes return errors
 	cfg.defaults()
 	return backup.Restore(ctx, backup.Plan{
-		Dir: c.Dir, Files: c.Files, Cluster: c.Cluster, Progress: c.Progress, Now: cfg.Now,
+		Dir: c.Dir, Files: c.Files, Cluster: c.Cluster, Progress: c.Progress, Row: c.Row, Now: cfg.Now,
 		Open: func(dir string) (backup.Target, error) {
 			cfg.Dir = dir
 			return Open(cfg)

@@ -18,8 +18,10 @@ import (
 
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/rowcount"
 	"rollcall/cmd/serve"
 	"rollcall/gateway"
+	"rollcall/messages"
 	"rollcall/persistence"
 )
 
@@ -133,10 +135,17 @@ func (b *Backup) fromDirectory(ctx context.Context, out io.Writer, m *display.Pr
 	count, err := s.Backup(ctx, out, head, func(c persistence.BackupCount) {
 		m.Update("%d users, %s", c.Users, display.Size(c.Bytes))
 	})
+	var rows rowcount.Counter
+	if err == nil {
+		err = s.Rows(nil, func(row *messages.Row) error {
+			rows.Add(row)
+			return nil
+		})
+	}
 	if err = errors.Join(err, s.Close()); err != nil {
 		return err
 	}
-	m.Printf("%s: %d users, %d policies, %s in %s", b.Data, count.Users, count.Policies, display.Size(count.Bytes), m.Elapsed())
+	m.Printf("%s: %d users, %d policies%s, %s in %s", b.Data, count.Users, count.Policies, rows.Count().Suffix(), display.Size(count.Bytes), m.Elapsed())
 	return nil
 }
 
@@ -229,8 +238,11 @@ func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *displ
 	if id := "n" + strconv.FormatUint(head.Node, 36); err == nil && id != s.report.Self {
 		return fmt.Errorf("%s was %s and is %s now: begin again", s.Admin, s.label(), id)
 	}
+	var rows rowcount.Counter
 	for err == nil {
-		if _, err = r.Read(); err == nil {
+		var record persistence.BackupRecord
+		if record, err = r.Read(); err == nil {
+			err = record.EachRow(rows.Add)
 			m.Update("%s: %d users, %s", s.label(), r.Count().Users, display.Size(r.Count().Bytes))
 		}
 	}
@@ -239,8 +251,8 @@ func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *displ
 	}
 	c := r.Count()
 	from := cmp.Or(display.Plain(nameIn(&s.report, s.report.Self)), s.Admin)
-	m.Printf("%s: %d users, %d policies, %s in %.1f s, as of %s, from %s", display.Plain(s.report.Self), c.Users, c.Policies, display.Size(c.Bytes),
-		time.Since(began).Seconds(), head.Taken.Local().Format("2006-01-02 15:04:05.000"), from)
+	m.Printf("%s: %d users, %d policies%s, %s in %.1f s, as of %s, from %s", display.Plain(s.report.Self), c.Users, c.Policies, rows.Count().Suffix(),
+		display.Size(c.Bytes), time.Since(began).Seconds(), head.Taken.Local().Format("2006-01-02 15:04:05.000"), from)
 	return nil
 }
 
@@ -257,8 +269,9 @@ func (r *Restore) Run(ctx context.Context) error { return r.run(ctx, os.Stdout, 
 
 func (r *Restore) run(ctx context.Context, stdout, stderr io.Writer) error {
 	m := display.NewProgress(stderr)
+	var rows rowcount.Counter
 	report, err := persistence.Restore(ctx, persistence.RestoreConfig{
-		Dir: r.Data, Files: r.Files, Cluster: r.Cluster,
+		Dir: r.Data, Files: r.Files, Cluster: r.Cluster, Row: rows.Add,
 		Progress: func(p persistence.RestoreProgress) {
 			switch {
 			case p.Total > 0:
@@ -274,8 +287,9 @@ func (r *Restore) run(ctx context.Context, stdout, stderr io.Writer) error {
 	for _, p := range report.Parts {
 		m.Printf("from node n%s as of %s", strconv.FormatUint(p.Node, 36), display.Time(p.Taken))
 	}
-	m.Printf("%s: %d users, %d policies, verified, in %s; the node will be n%s",
-		r.Data, report.Users, report.Policies, m.Elapsed(), strconv.FormatUint(report.Node, 36))
+	count := rows.Count()
+	m.Printf("%s: %d users, %d policies%s, verified, in %s; the node will be n%s",
+		r.Data, report.Users, report.Policies, count.Suffix(), m.Elapsed(), strconv.FormatUint(report.Node, 36))
 	var faults strings.Builder
 	storeFaults(&faults, r.Data, &report.Check)
 	if text := strings.TrimSpace(faults.String()); text != "" {
@@ -284,5 +298,8 @@ func (r *Restore) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if !r.JSON {
 		return nil
 	}
-	return display.JSON(stdout, report)
+	return display.JSON(stdout, struct {
+		persistence.RestoreReport
+		rowcount.Count
+	}{report, count})
 }

@@ -199,3 +199,33 @@ func TestBackupErrorsSuggestAFix(t *testing.T) {
 		})
 	}
 }
+
+func TestBackupAndRestoreCountPeopleAndKeys(t *testing.T) {
+	dir := t.TempDir()
+	store, early, late := filepath.Join(dir, "store"), filepath.Join(dir, "early"), filepath.Join(dir, "late")
+	m := alone(t, store)
+	operator := func(method, path, body string) {
+		t.Helper()
+		if status, answer := request(t, method, m.Admin+"/admin/v1/"+path, "", body); status != http.StatusOK {
+			t.Fatalf("%s: %s", path, answer)
+		}
+	}
+	operator("POST", "directory/import", "Name,Email,Team\nAda,ada@example.com,Sales\nBo,bo@example.com,Sales\n")
+	operator("POST", "keys?name=one&scope=read", "")
+	operator("POST", "keys?name=two&scope=read", "")
+	if said := backedUp(t, Backup{Admin: []string{m.Admin}, Output: early}); !strings.Contains(said, "policies, 2 people in the directory, 2 API keys, ") {
+		t.Errorf("of a running node it said %q", said)
+	}
+	operator("POST", "directory/import?removeMissing=1", "Name,Email,Team\nAda,ada@example.com,Sales\n")
+	operator("DELETE", "keys?key=two", "")
+	stopped(t, m)
+	const left = "policies, 1 person in the directory, 1 API key, "
+	if said := backedUp(t, Backup{Data: store, Output: late}); !strings.Contains(said, left) {
+		t.Errorf("of a data directory it said %q", said)
+	}
+	var out, said bytes.Buffer
+	err := (&Restore{Data: filepath.Join(dir, "restored"), Files: []string{late, early}, JSON: true}).run(t.Context(), &out, &said)
+	if err != nil || !strings.Contains(said.String(), left) || !strings.Contains(out.String(), `"people":1,"keys":1`) {
+		t.Errorf("the restore: %v\n%s%s", err, &said, &out)
+	}
+}

@@ -34,7 +34,7 @@ func (c *DirectorySync) Run(ctx context.Context) error {
 }
 
 func (c *DirectorySync) draw(w io.Writer, r *ldapsync.Report) {
-	display.Line(w, "LDAP lists %d people and %s.", r.People, display.Quantity(r.Groups, "group"))
+	display.Line(w, "LDAP lists %s and %s.", display.People(r.People), display.Quantity(r.Groups, "group"))
 	display.Line(w, "People: %d added, %d updated, %d deleted. Memberships: %d added, %d removed.", r.Added, r.Updated, r.Deleted, r.Joined, r.Left)
 	for _, warning := range r.Warnings {
 		display.Line(w, "Warning: %s", warning)
@@ -44,7 +44,7 @@ func (c *DirectorySync) draw(w io.Writer, r *ldapsync.Report) {
 	}
 	switch {
 	case r.HeldBack:
-		display.Line(w, "Too many people or groups are missing (%d people), so all were kept. If they have left, use --remove-missing.", r.Missing)
+		display.Line(w, "Too many people or groups are missing (%s), so all were kept. If they have left, use --remove-missing.", display.People(r.Missing))
 	case r.Missing > 0 && !c.RemoveMissing:
 		display.Line(w, "No longer listed, and deactivated: %d. --remove-missing deletes them.", r.Missing)
 	}

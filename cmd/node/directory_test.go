@@ -40,7 +40,8 @@ func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
 	edge.has(edge.run("directory import "+both), "failed.*rollcall directory on")
 	edge.has(edge.run("directory import --dry-run "+both), `(?s)displayName +Anzeigename +Alice Adler.*"Objekt-ID" names the user.*2 added.*directory is off.*dry run`)
 	one.has(one.run("directory on"), "is on")
-	edge.has(edge.run("directory import --dry-run "+both), "2 added")
+	edge.has(edge.run("directory import --dry-run "+both), "2 added.*\nGroups.*\nThis was a dry run")
+	edge.has(edge.run("directory import --dry-run "+saveCSV(t, "Name,Email\nAda,ada@example.com\n")), `! The column "Email" has names or addresses`)
 	edge.has(edge.run("directory import "+saveCSV(t, head+bob+alice+"vielleicht\n")), `failed.*nothing was imported:\n +row 3, column "Aktiv"`)
 	edge.has(edge.run("directory status"), "People: 0 active")
 

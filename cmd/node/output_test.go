@@ -30,11 +30,11 @@ type namedNode struct {
 	sign func(claims string) string
 }
 
-func startNamed(t *testing.T) namedNode {
+func startNamed(t *testing.T, flags ...string) namedNode {
 	t.Helper()
 	issuer, sign := plantedIssuer(t)
-	m := joined(t, t.TempDir(), "n1", "--issuer="+issuer, "--audience=a", "--tenant=example", "--user-claim=email",
-		"--notify-host=127.0.0.1", "--gossip-listen=127.0.0.1:0")
+	m := joined(t, t.TempDir(), "n1", append(flags, "--issuer="+issuer, "--audience=a", "--tenant=example", "--user-claim=email",
+		"--notify-host=127.0.0.1", "--gossip-listen=127.0.0.1:0")...)
 	settled(t, m)
 	return namedNode{m, t, sign}
 }

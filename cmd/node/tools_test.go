@@ -172,6 +172,10 @@ func TestPublishAsADeviceLastsAsLongAsItRuns(t *testing.T) {
 	p := &Publish{Access: Access{Server: []string{m.URL}, User: "alice"}, Source: "client", Availability: "DoNotDisturb"}
 	go func() { ended <- p.run(ctx, io.Discard) }()
 	w.until(`"availability":"DoNotDisturb","activity":"DoNotDisturb"`)
+	if _, err := run(t, &Publish{Access: p.Access, Note: "back at 3"}); err != nil {
+		t.Error(err)
+	}
+	w.until(`"note":"back at 3"`)
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)

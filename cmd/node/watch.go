@@ -134,10 +134,18 @@ type change struct {
 	Availability string    `json:"availability"`
 	Activity     string    `json:"activity"`
 	Version      string    `json:"version"`
+	Note         string    `json:"note,omitempty"`
 }
 
 func newChange(p client.Presence, labels map[string]string) change {
-	return change{p.Received.UTC(), p.User, label(p.User, labels), p.Availability.String(), p.Activity.String(), p.Version.String()}
+	c := change{
+		Received: p.Received.UTC(), User: p.User, Label: label(p.User, labels),
+		Availability: p.Availability.String(), Activity: p.Activity.String(), Version: p.Version.String(),
+	}
+	if p.Note != nil {
+		c.Note = p.Note.Text
+	}
+	return c
 }
 
 func line(p client.Presence, labels map[string]string) string {

@@ -161,6 +161,10 @@ func (a *directoryRoutes) runImport(ctx context.Context, r *importRequest, data 
 		return report, directories.ClientError(err)
 	}
 	report.count(file, planned, summary)
+	if a.demo && file.HasNames() {
+		report.Warnings = append(report.Warnings, fmt.Sprintf("The column %q has names or addresses, but a development node's tokens name users by GUID. "+
+			"These people are listed, and nobody signs in as them. To choose a column of GUIDs: --user-column.", file.Layout.UserColumn))
+	}
 	return report, nil
 }
 

@@ -1,6 +1,7 @@
 package apikey
 
 import (
+	"bytes"
 	"fmt"
 	"time"
 
@@ -25,6 +26,12 @@ func readKeys(disk *persistence.Store) (keys []*messages.APIKey, err error) {
 		return nil
 	})
 	return keys, err
+}
+
+// KeyOf returns the API key in a stored row. It reports false for any other row.
+func KeyOf(row *messages.Row) (*messages.APIKey, bool) {
+	key := &messages.APIKey{}
+	return key, bytes.HasPrefix(row.Key, []byte(rowPrefix)) && key.UnmarshalVT(row.Value) == nil
 }
 
 // writeKey stores an API key unless a newer copy is stored. It deletes a key that has long been revoked or expired.

@@ -59,6 +59,15 @@ func recordOf(r *messages.Row) (directory.Record, bool) {
 	return directory.ParseRecord(string(r.Key[recordAt:]), r.Value)
 }
 
+// PersonOf returns the user whose directory entry a stored row holds or deletes. It reports false for any other row.
+func PersonOf(row *messages.Row) (presence.UserID, bool) {
+	if len(row.Key) <= recordAt || row.Key[0] != table {
+		return presence.UserID{}, false
+	}
+	r, ok := recordOf(row)
+	return presence.UserID{Tenant: presence.TenantID(row.Key[1:bucketAt]), MRI: r.Person()}, ok && r.Person() != ""
+}
+
 // mutex is a lock for which a context can stop waiting.
 type mutex chan struct{}
 

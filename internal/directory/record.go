@@ -64,6 +64,14 @@ func ParseRecord(key string, value []byte) (Record, bool) {
 	return r, r.kind == kindSwitch && mri == "" && len(rest) == 1
 }
 
+// Person returns the user's MRI if r is a person's entry or its deletion, and otherwise "".
+func (r *Record) Person() string {
+	if r.kind == kindListed || r.kind == kindClaimed {
+		return r.mri
+	}
+	return ""
+}
+
 // PhotoRecord returns the record, without a value, to which a user's photo is attached.
 func PhotoRecord(mri string) Record { return Record{mri: mri, kind: kindPhoto} }
 

@@ -229,3 +229,11 @@ func (m *Progress) write(text string, passing bool) {
 
 // Elapsed formats the time since the task began.
 func (m *Progress) Elapsed() string { return fmt.Sprintf("%.1f s", time.Since(m.began).Seconds()) }
+
+// People is like Quantity for the noun "person".
+func People(n int) string {
+	if n == 1 {
+		return "1 person"
+	}
+	return fmt.Sprintf("%d people", n)
+}

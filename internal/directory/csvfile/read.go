@@ -39,6 +39,11 @@ type row struct {
 // People returns the number of people in the file.
 func (f *File) People() int { return len(f.rows) }
 
+// HasNames reports whether any user's id is derived from a name or a mail address.
+func (f *File) HasNames() bool {
+	return slices.ContainsFunc(f.rows, func(r row) bool { return r.name != "" })
+}
+
 type reader struct {
 	File
 	options  *Options

@@ -22,12 +22,13 @@ import (
 	"rollcall/presence"
 )
 
-// Plan describes a restore. Only Cluster and Progress are optional.
+// Plan describes a restore. Only Cluster, Progress and Row are optional.
 type Plan struct {
 	Dir      string
 	Files    []string
 	Cluster  string
 	Progress func(RestoreProgress)
+	Row      func(*messages.Row)
 	Now      func() time.Time
 	// Open creates a store in an empty directory. It need not sync its commits.
 	Open func(dir string) (Target, error)
@@ -170,8 +171,11 @@ const progressEvery = 1000
 // validate checks that a record can be decoded.
 func (r *restore) validate(rec BackupRecord) error {
 	if rec.carried() == rowsField {
-		_, err := rec.rows()
-		return err
+		return rec.EachRow(func(row *messages.Row) {
+			if r.cfg.Row != nil {
+				r.cfg.Row(row)
+			}
+		})
 	}
 	_, ok, err := rec.User()
 	if !ok && err == nil {

@@ -39,6 +39,18 @@ func (s Source) backUpRows(ctx context.Context, txn *badger.Txn, b *partWriter) 
 	return flush()
 }
 
+// EachRow passes the rows that r carries, if any, to the callback.
+func (r BackupRecord) EachRow(each func(*messages.Row)) error {
+	if r.carried() != rowsField {
+		return nil
+	}
+	page, err := r.rows()
+	for _, row := range page {
+		each(row)
+	}
+	return err
+}
+
 // rows decodes a record that carries rows.
 func (r BackupRecord) rows() ([]*messages.Row, error) {
 	var page messages.Rows

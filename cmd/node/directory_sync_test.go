@@ -1,0 +1,49 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"rollcall/internal/ldapsync"
+	"rollcall/internal/ldapsync/ldaptest"
+)
+
+func TestDirectorySyncSaysWhatItDid(t *testing.T) {
+	report := ldapsync.Report{People: 9, Groups: 1, Added: 2, Updated: 3, Deleted: 4, Joined: 5, Left: 6}
+	const counts = "LDAP lists 9 people and 1 group.\nPeople: 2 added, 3 updated, 4 deleted. Memberships: 5 added, 6 removed.\n"
+	for _, c := range []struct {
+		flags             DirectorySync
+		missing, problems int
+		heldBack          bool
+		warnings          []string
+		want              string
+	}{
+		{},
+		{flags: DirectorySync{DryRun: true}, want: "This was a dry run: nothing has changed.\n"},
+		{missing: 7, want: "No longer listed, and deactivated: 7. --remove-missing deletes them.\n"},
+		{missing: 7, flags: DirectorySync{RemoveMissing: true}},
+		{missing: 7, heldBack: true, want: "Too many people or groups are missing (7 people), so all were kept. If they have left, use --remove-missing.\n"},
+		{problems: 3, warnings: []string{"uid=ada: bad mail"}, want: "Warning: uid=ada: bad mail\nAnd 2 more warnings.\n"},
+	} {
+		report.Missing, report.Problems, report.HeldBack, report.Warnings = c.missing, c.problems, c.heldBack, c.warnings
+		var out strings.Builder
+		if c.flags.draw(&out, &report); out.String() != counts+c.want {
+			t.Errorf("got\n%swant\n%s", &out, counts+c.want)
+		}
+	}
+	var out strings.Builder
+	if new(DirectorySync).draw(&out, &ldapsync.Report{Warnings: []string{"uid=\x1b[2J"}}); strings.Contains(out.String(), "\x1b") {
+		t.Errorf("an entry's name reaches the terminal unescaped: %q", &out)
+	}
+}
+
+func TestDirectorySyncReadsTheNodesServer(t *testing.T) {
+	server := ldaptest.Start(t, "", fmt.Sprintf("dn: uid=ada,%s\nobjectClass: inetOrgPerson\nuid: ada\ncn: Ada\nsn: L\n", ldaptest.Base))
+	n := startNamed(t, append(server.Flags(), "--ldap-interval=1h")...)
+	n.says("is on.*ok", "directory", "on")
+	n.says(`LDAP lists 1 person and 0 groups.*dry run.*ok`, "directory", "sync", "--dry-run")
+	n.says(`"people":1,.*ok`, "directory", "sync", "--json")
+	n.says("People: 1 active", "directory", "status")
+	n.says("--tenant does not apply.*failed", "directory", "sync", "--tenant=example")
+}
