@@ -87,7 +87,7 @@ func (i *issuer) serve(h *host) error {
 	}
 	if len(i.places) == 0 {
 		mux := http.NewServeMux()
-		i.signer.Documents(mux, "", i.url, i.url, nil)
+		i.signer.Documents(mux, "", i.url, i.url, map[string]any{"authorization_endpoint": i.url + "/authorize", "token_endpoint": i.url + "/token"})
 		i.server.Handler = mux
 	}
 	i.places[h.space] = true

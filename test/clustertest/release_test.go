@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -43,9 +44,14 @@ func testReleaseData(t *testing.T, commit string) {
 	r.stop(t)
 	r.run(t, r.cluster.program, "check", "--data", r.node.data)
 	r.withStore(t, putRows)
+	r.node.env = slices.Concat(r.node.env, pageSettings)
 	r.start(t, today)
 	r.has(t, "today's program, in the release's directory,", (*memory).wholeAt, early)
 
+	added, err := rememberNew(t.Context(), r.cluster, r.node)
+	if err != nil {
+		t.Fatal(err)
+	}
 	late, lateBackup := r.remember(t, 2), r.backup(t)
 	r.stop(t)
 	r.run(t, releasedProgram(commit, "node"), "check", "--data", r.node.data)
@@ -53,7 +59,15 @@ func testReleaseData(t *testing.T, commit string) {
 	r.has(t, "the release, in today's directory,", (*memory).wholeAt, early, late)
 	r.stop(t)
 	r.withStore(t, hasRows)
-	r.start(t, commit)
+	r.start(t, today)
+	if err := added.keptAt(t.Context(), r.node); err != nil {
+		t.Errorf("after a rollback and a second upgrade: %v", err)
+	}
+
+	r.restore(t, today, lateBackup)
+	if err := added.keptAt(t.Context(), r.node); err != nil {
+		t.Errorf("today's program, in its own backup: %v", err)
+	}
 
 	r.restore(t, today, earlyBackup)
 	r.has(t, "today's program, in the release's backup,", (*memory).backedUpAt, early)
@@ -134,7 +148,7 @@ func startRelease(t *testing.T, commit string, nodes int) *release {
 	t.Helper()
 	needsReleases(t)
 	net := newNetwork()
-	c, err := newCluster(net, t.TempDir(), &script{stores: commit != firstRelease})
+	c, err := newCluster(net, t.TempDir(), &script{stores: true})
 	if err != nil {
 		t.Fatal(errors.Join(err, net.close()))
 	}
