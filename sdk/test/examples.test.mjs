@@ -26,6 +26,7 @@ test('the page shows colleagues by their badges, and its user picks a status', a
   await page.getByText('Bob').getByText('In a call').waitFor();
   await page.getByLabel('Status').selectOption('Do not disturb');
   await until(async () => (await bob.read([ids.alice]))[0].availability === 'DoNotDisturb');
+  await page.getByRole('option', { name: 'Automatic', exact: true }).waitFor({ state: 'attached' });
   await page.getByLabel('Note').fill('back at 3');
   await page.getByLabel('Note').press('Enter');
   await until(async () => (await bob.read([ids.alice]))[0].note?.content === 'back at 3');

@@ -44,6 +44,7 @@ button { cursor: pointer; }
 export class PresencePicker extends PresenceElement {
   static observedAttributes = ['expanded'];
   #own: Shown = unknown;
+  #shown: Shown = unknown;
   #reads = 0;
   #sign = h('span');
   #until = h('div', part('until'));
@@ -112,8 +113,15 @@ export class PresencePicker extends PresenceElement {
 
   #paint(presence: Shown): void {
     this.#sign.replaceChildren(sign(presence));
-    this.#status.options[0]!.text = `${this.texts.automatic} (${words(presence, this.texts)})`;
+    this.#shown = presence;
+    this.#paintAutomatic();
     this.#note.show((presence.lastKnown ?? presence).note?.content ?? '');
+  }
+
+  // Names the automatic status only while it is in effect. A chosen status hides what the automatic one would be.
+  #paintAutomatic(): void {
+    const { automatic } = this.texts;
+    this.#status.options[0]!.text = this.#status.value || this.#own.forced ? automatic : `${automatic} (${words(this.#shown, this.texts)})`;
   }
 
   #paintOwn(own: Shown): void {
@@ -121,6 +129,7 @@ export class PresencePicker extends PresenceElement {
     const chosen = own.forced ? own.availability : '';
     this.#own = own;
     this.#status.value = chosen;
+    this.#paintAutomatic();
     for (const button of this.#buttons) button.ariaPressed = String(button.part.toggle('chosen', own !== unknown && button.value === chosen));
     const until = (text: string, time?: string) => time && text.replace('{}', moment(time, Date.now(), this.locale));
     const status = own.forced ? until(texts.setUntil, own.forced.until) ?? texts.set : own !== unknown && texts.derived;
