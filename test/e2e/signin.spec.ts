@@ -81,18 +81,19 @@ test('a session works at every node, in two tabs, until the user signs out', asy
       expect(cookies).toMatchObject([{ name: expect.stringMatching(/^__Host-/), httpOnly: true, secure: true, sameSite: 'Lax' }]);
     });
 
-    await test.step('a second tab is signed in, and the tokens are renewed at different nodes', async () => {
+    await test.step('a second tab is signed in, and the page renews its token by itself', async () => {
       await second.goto(`${url}/`);
       await signedIn(second);
-      // The SDK waits between its requests for a token, and two renewals in a row may reach the same node.
-      await expect.poll(() => new Set(balancer.renewals).size, { timeout: 75_000 }).toBeGreaterThan(1);
+      await expect.poll(() => balancer.renewals.length, { timeout: 75_000, intervals: [100] }).toBeGreaterThan(0);
     });
 
-    await test.step('both tabs ask at once when the token is due, without taking turns', async () => {
+    await test.step('both tabs ask at once when the token is due, without taking turns, and different nodes renew it', async () => {
       const before = balancer.renewals.length;
       const ask = (page: Page) => page.evaluate(() => Promise.all([1, 2, 3].map(async () =>
         (await fetch('session/token', { method: 'POST', headers: { 'Rollcall-Page': '1' } })).status)));
-      while (balancer.renewals.length < before + 2) expect(new Set((await Promise.all([ask(first), ask(second)])).flat())).toEqual(new Set([200]));
+      while (balancer.renewals.length < before + 2 || new Set(balancer.renewals).size < 2) {
+        expect(new Set((await Promise.all([ask(first), ask(second)])).flat())).toEqual(new Set([200]));
+      }
     });
 
     await test.step('reload', async () => {
