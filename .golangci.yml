@@ -175,6 +175,9 @@ linters:
         recurrence-rules:
           files: [$all, "!${base-path}/internal/connectors/ical/**", "!$test"]
           deny: [{pkg: github.com/teambition/rrule-go}]
+        caldav:
+          files: [$all, "!${base-path}/internal/connectors/calendars/caldav/**", "!$test"]
+          deny: [{pkg: github.com/emersion}]
         jose:
           files: [$all, "!${base-path}/gateway/auth/**", "!$test"]
           deny: [{pkg: github.com/go-jose}]

@@ -56,7 +56,7 @@ trial: ## the steps of docs/operations.md with the deb, in a container with syst
 	@$(STEP) trial tools/trial
 
 .PHONY: quick
-quick: build lint bin/dex bin/slapd ## the daily round: build, linter with vet, Go tests without the race detector; two minutes, less after small changes
+quick: build lint bin/dex bin/slapd radicale ## the daily round: build, linter with vet, Go tests without the race detector; two minutes, less after small changes
 	@$(COMPILE_ENV) $(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
 
 .PHONY: test
@@ -64,7 +64,7 @@ test: build bin/slapd tools/oidc/node_modules/.package-lock.json ## all tests: G
 	@tools/beside "compile-race test-go" "test-norace e2e acceptance sdk monitoring"
 
 .PHONY: test-go
-test-go: bin/dex bin/slapd ## the Go tests alone
+test-go: bin/dex bin/slapd radicale ## the Go tests alone
 	@[ "$$(id -u)" -ne 0 ] || tools/need mkfs.ext4=e2fsprogs mount || true # for the tests that mount disks
 	@tools/need curl jq || true # without them the test of the recipes is skipped, or fails in CI
 	@$(RACE_ENV) GORACE=atexit_sleep_ms=0 $(STEP) test-go \
@@ -252,6 +252,11 @@ bin/dex: tools/dex/go.mod tools/dex/go.sum
 # Without it the tests of LDAP are skipped, or fail in CI.
 bin/slapd:
 	@$(STEP) slapd tools/unpack $@ slapd libltdl7 libodbc2 libwrap0 || true
+
+# Without it the test of CalDAV is skipped, or fails in CI. This package starts no service.
+.PHONY: radicale
+radicale:
+	@tools/need /usr/lib/python3/dist-packages/radicale=python3-radicale || true
 
 bin/centrifugo:
 	@GOBIN="$(CURDIR)/bin" $(STEP) centrifugo tools/retry go install github.com/centrifugal/centrifugo/v6@v6.9.1

@@ -1,9 +1,19 @@
 // Package builtin lists the types of connectors that the program includes. It has no state.
 package builtin
 
-import "rollcall/internal/connectors"
+import (
+	"rollcall/internal/connectors"
+	"rollcall/internal/connectors/calendars/caldav"
+	"rollcall/internal/connectors/calendars/google"
+	"rollcall/internal/connectors/calendars/links"
+	"rollcall/internal/connectors/calendars/microsoft"
+)
 
 // Types are the values that the setting "type" of a connector can have.
 var Types = []connectors.Type{
 	// Keep the types in the order of docs/connectors.md.
+	links.Type,
+	caldav.Type,
+	microsoft.Type,
+	google.Type,
 }

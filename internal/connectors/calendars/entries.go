@@ -1,0 +1,109 @@
+package calendars
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"rollcall/client"
+	"rollcall/presence"
+)
+
+const (
+	// horizon is how far ahead entries are published.
+	horizon = 14 * 24 * time.Hour
+	// readAhead is how much further than the horizon a source reads. For this long, an unchanged calendar need not be
+	// downloaded again.
+	readAhead = 2 * 24 * time.Hour
+	// readBack is how far a source reads into the past. Services cut entries at the window's start, and a running all-day
+	// event must still be recognized by its length.
+	readBack = 24 * time.Hour
+	// rewriteAfter is the age at which a published calendar is written again although it has not changed. That moves its
+	// window forward, and repairs a copy that a node has lost or another process has overwritten.
+	rewriteAfter = 6 * time.Hour
+	// shortestDay is the length of the day on which summer time begins.
+	shortestDay = 23 * time.Hour
+)
+
+// Busy returns the entry for a busy period of a free-busy service. It returns false for a period of a day or more: such
+// services do not mark all-day events, which are no meetings.
+func Busy(start, end time.Time) (client.Entry, bool) {
+	return client.Entry{Kind: presence.Meeting, Start: start, End: end}, end.Sub(start) < shortestDay
+}
+
+// merged sorts entries by their start, and joins those of one kind that overlap or touch. It drops entries without a
+// length. It reuses the memory of its argument.
+func merged(entries []client.Entry) []client.Entry {
+	slices.SortFunc(entries, compareStarts)
+	out := entries[:0]
+	latest := map[presence.EntryKind]int{} // the index in out of the last entry of each kind
+	for _, e := range entries {
+		i, seen := latest[e.Kind]
+		switch {
+		case !e.End.After(e.Start):
+		case !seen || e.Start.After(out[i].End):
+			latest[e.Kind] = len(out)
+			out = append(out, client.Entry{Kind: e.Kind, Start: e.Start, End: e.End})
+		case e.End.After(out[i].End):
+			out[i].End = e.End
+		}
+	}
+	return out
+}
+
+func compareStarts(a, b client.Entry) int {
+	return cmp.Or(a.Start.Compare(b.Start), cmp.Compare(a.Kind, b.Kind))
+}
+
+// publication is a calendar as it is sent to a node.
+type publication struct {
+	entries []client.Entry
+	until   time.Time // no entry that starts before this time is missing
+	expires time.Time // when the calendar is written again even if it is unchanged
+}
+
+// newPublication returns the nearest of the merged entries that a node accepts in one calendar.
+func newPublication(entries []client.Entry, now time.Time) *publication {
+	p := &publication{until: now.Add(horizon)}
+	for _, e := range entries {
+		if !e.End.After(now) || !e.Start.Before(p.until) {
+			continue
+		}
+		if len(p.entries) == presence.MaxEntries {
+			p.until = e.Start
+			break
+		}
+		p.entries = append(p.entries, e)
+	}
+	p.expires = now.Add(min(rewriteAfter, p.until.Sub(now)/2))
+	return p
+}
+
+// current reports whether p need not be replaced by next. Entries that have only left or entered the moving window are
+// no reason to replace it. A nil publication is never current.
+func (p *publication) current(next *publication, now time.Time) bool {
+	if p == nil || !now.Before(p.expires) {
+		return false
+	}
+	return slices.EqualFunc(clipped(p.entries, now, p.until), clipped(next.entries, now, p.until), func(a, b client.Entry) bool {
+		return compareStarts(a, b) == 0 && a.End.Equal(b.End)
+	})
+}
+
+// clipped returns the parts of the entries that lie between from and to, sorted by their start.
+func clipped(entries []client.Entry, from, to time.Time) []client.Entry {
+	out := make([]client.Entry, 0, len(entries))
+	for _, e := range entries {
+		if e.Start.Before(from) {
+			e.Start = from
+		}
+		if e.End.After(to) {
+			e.End = to
+		}
+		if e.End.After(e.Start) {
+			out = append(out, e)
+		}
+	}
+	slices.SortFunc(out, compareStarts)
+	return out
+}

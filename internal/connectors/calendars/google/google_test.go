@@ -1,0 +1,328 @@
+package google
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"rollcall/client"
+	"rollcall/internal/connectors"
+	"rollcall/internal/connectors/calendars"
+	"rollcall/internal/connectors/calendars/calendartest"
+)
+
+type object = map[string]any
+
+var accountKey, _ = rsa.GenerateKey(rand.Reader, 1024)
+
+type grant struct {
+	subject, scope string
+	expiry         time.Time
+}
+
+// service is a mock of Google's token endpoint, freeBusy and events.list, written from their documentation.
+type service struct {
+	t    *testing.T
+	base time.Time
+	url  string
+
+	mu          sync.Mutex
+	scopes      []string // the scopes that the administrator has delegated
+	tokens      map[string]grant
+	busy        map[string][]object // by address
+	events      map[string][]object // by address
+	failing     map[string]string   // reasons by address
+	queryFault  http.HandlerFunc
+	eventsFault http.HandlerFunc
+	queries     []time.Time
+}
+
+func newService(t *testing.T, url string, people int) (*service, *Connector, []client.Person) {
+	g := &service{
+		t: t, base: calendartest.Base(), url: url, scopes: []string{freeBusyScope, eventsScope},
+		tokens: map[string]grant{}, busy: map[string][]object{}, events: map[string][]object{}, failing: map[string]string{},
+	}
+	var list []client.Person
+	for i := range people {
+		list = append(list, client.Person{User: fmt.Sprint("u", i), Mail: fmt.Sprintf("u%d@example.com", i)})
+		g.busy[list[i].Mail] = []object{g.period(i, i+1)}
+	}
+	der, _ := x509.MarshalPKCS8PrivateKey(accountKey)
+	key, _ := json.Marshal(object{
+		"type": "service_account", "client_email": "robot@example.com", "private_key_id": "1", "token_uri": url + "/token",
+		"private_key": string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})),
+	})
+	c := Type.New().(*Connector)
+	c.APIURL, c.Subject, c.KeyFile = url+"/calendar/v3", "reader@example.com", writeKey(t, key)
+	if err := c.Check(); err != nil {
+		t.Fatal(err)
+	}
+	return g, c, list
+}
+
+func writeKey(t *testing.T, key []byte) connectors.SecretFile {
+	path := filepath.Join(t.TempDir(), "key.json")
+	if err := os.WriteFile(path, key, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return connectors.SecretFile(path)
+}
+
+func (g *service) at(hours int) time.Time     { return g.base.Add(time.Duration(hours) * time.Hour) }
+func (g *service) period(from, to int) object { return object{"start": g.at(from), "end": g.at(to)} }
+
+func (g *service) event(kind string, from, to int) object {
+	zone := time.FixedZone("", 2*3600)
+	return object{
+		"eventType": kind, "status": "confirmed", "summary": calendartest.Secret,
+		"start": object{"dateTime": g.at(from).In(zone)}, "end": object{"dateTime": g.at(to).In(zone)},
+	}
+}
+
+func (g *service) change(f func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	f()
+}
+
+func answer(w http.ResponseWriter, status int, body object) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body)
+}
+
+func refusal(status int, reason string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		answer(w, status, object{"error": object{"code": status, "message": calendartest.Secret, "errors": []object{{"reason": reason, "message": calendartest.Secret}}}})
+	}
+}
+
+func (g *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /token", g.token)
+	mux.HandleFunc("POST /calendar/v3/freeBusy", g.authorized(freeBusyScope, g.queryFault, g.freeBusy))
+	mux.HandleFunc("GET /calendar/v3/calendars/primary/events", g.authorized(eventsScope, g.eventsFault, g.list))
+	mux.ServeHTTP(w, r)
+}
+
+func (g *service) token(w http.ResponseWriter, r *http.Request) {
+	var claims struct{ Iss, Sub, Scope, Aud string }
+	assertion, err := jwt.ParseSigned(r.FormValue("assertion"), []jose.SignatureAlgorithm{jose.RS256})
+	if err != nil || assertion.Claims(&accountKey.PublicKey, new(object)) != nil || r.FormValue("grant_type") != "urn:ietf:params:oauth:grant-type:jwt-bearer" {
+		answer(w, http.StatusBadRequest, object{"error": "invalid_grant"})
+		return
+	}
+	var payload object
+	_ = assertion.UnsafeClaimsWithoutVerification(&payload)
+	text, _ := json.Marshal(payload)
+	if _ = json.Unmarshal(text, &claims); claims.Iss != "robot@example.com" || claims.Aud != g.url+"/token" {
+		g.t.Errorf("the assertion is %s", text)
+	}
+	if !slices.Contains(g.scopes, claims.Scope) {
+		answer(w, http.StatusUnauthorized, object{"error": "unauthorized_client", "error_description": calendartest.Secret})
+		return
+	}
+	token := calendartest.Secret + rand.Text()
+	g.tokens["Bearer "+token] = grant{claims.Sub, claims.Scope, time.Now().Add(time.Hour)}
+	answer(w, http.StatusOK, object{"access_token": token, "token_type": "Bearer", "expires_in": 3600})
+}
+
+func (g *service) authorized(scope string, fault http.HandlerFunc, serve func(*http.Request, string) object) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if scope == freeBusyScope {
+			g.queries = append(g.queries, time.Now())
+		}
+		switch grant := g.tokens[r.Header.Get("Authorization")]; {
+		case !time.Now().Before(grant.expiry):
+			refusal(http.StatusUnauthorized, "authError")(w, r)
+		case grant.scope != scope:
+			refusal(http.StatusForbidden, "insufficientPermissions")(w, r)
+		case fault != nil:
+			fault(w, r)
+		default:
+			answer(w, http.StatusOK, serve(r, grant.subject))
+		}
+	}
+}
+
+func (g *service) freeBusy(r *http.Request, subject string) object {
+	var request struct {
+		TimeMin, TimeMax time.Time
+		Items            []struct{ ID string }
+	}
+	if err := json.NewDecoder(r.Body).Decode(&request); err != nil || request.TimeMax.Sub(request.TimeMin) < 14*24*time.Hour || subject != "reader@example.com" {
+		g.t.Errorf("%s asks for %v: %v", subject, request, err)
+	}
+	all := object{}
+	for i, item := range request.Items {
+		busy, exists := g.busy[item.ID]
+		reason := g.failing[item.ID]
+		if !exists {
+			reason = "notFound"
+		} else if i >= 50 {
+			reason = "tooManyCalendarsRequested"
+		}
+		if all[item.ID] = (object{"busy": busy}); reason != "" {
+			all[item.ID] = object{"busy": []object{}, "errors": []object{{"domain": "global", "reason": reason}}}
+		}
+	}
+	return object{"kind": "calendar#freeBusy", "calendars": all}
+}
+
+// list returns two events on a page. As the documentation allows, the first page is empty.
+func (g *service) list(r *http.Request, subject string) object {
+	q := r.URL.Query()
+	if q.Get("singleEvents") != "true" || len(q["eventTypes"]) != 2 || !strings.Contains(q.Get("fields"), "nextPageToken") {
+		g.t.Errorf("events are listed with %v", q)
+	}
+	events := g.events[subject]
+	from, err := strconv.Atoi(q.Get("pageToken"))
+	to := min(from+2, len(events))
+	if err != nil {
+		to = 0
+	}
+	page := object{"timeZone": "Asia/Tokyo", "items": events[from:to]}
+	if to < len(events) {
+		page["nextPageToken"] = strconv.Itoa(to)
+	}
+	return page
+}
+
+// start runs a connector whose requests go straight to the mock.
+func (g *service) start(c *Connector, list []client.Person) *calendartest.Rig {
+	s := c.newSource()
+	s.client.HTTP.Transport = calendartest.Transport(g.ServeHTTP)
+	r := calendartest.Start(g.t, g.base, func(ctx context.Context, env *connectors.Env) error {
+		return calendars.Run(ctx, env, c.Settings, s, env.People(ctx, ""), calendars.AccountOf)
+	})
+	r.People <- list
+	return r
+}
+
+func TestStatusEventsAreNoMeetings(t *testing.T) {
+	server := httptest.NewUnstartedServer(nil)
+	g, c, list := newService(t, "http://"+server.Listener.Addr().String(), 2)
+	cancelled, days := g.event("focusTime", 20, 21), g.event("outOfOffice", 0, 0)
+	cancelled["status"] = "cancelled"
+	days["start"], days["end"] = object{"date": g.at(120).Format(time.DateOnly)}, object{"date": g.at(144).Format(time.DateOnly)}
+	g.busy["u0@example.com"] = []object{g.period(8, 13), g.period(23, 72), g.period(168, 192)}
+	g.events["u0@example.com"] = []object{g.event("focusTime", 9, 12), cancelled, g.event("outOfOffice", 24, 72), days}
+	server.Config.Handler, c.StatusEvents = g, true
+	server.Start()
+	defer server.Close()
+	r := calendartest.Start(t, g.base, c.Run)
+	r.People <- list
+	r.AwaitCalendar("u0", "Meeting 8..9, Focus 9..12, Meeting 12..13, Meeting 23..24, OutOfOffice 24..72, OutOfOffice 111..135")
+	r.AwaitCalendar("u1", "Meeting 1..2")
+}
+
+func TestBatchesTokensAndErrorsOfSinglePeople(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, c, list := newService(t, "https://google.test", 150)
+		r := g.start(c, list)
+		r.AwaitCalendar("u149", "Meeting 149..150")
+		g.change(func() {
+			if len(g.queries) > 5 || len(g.tokens) != 1 {
+				t.Errorf("%d queries with %d tokens for 150 people", len(g.queries), len(g.tokens))
+			}
+			g.failing["u1@example.com"] = "internalError"
+			delete(g.busy, "u0@example.com")
+			clear(g.tokens)
+		})
+		time.Sleep(3 * time.Hour)
+		r.AwaitProblem("u0", "has no calendar")
+		r.AwaitCalendar("u0", "empty")
+		r.AwaitProblem("u1", "not available (internalError)")
+		if r.Publishes() != 151 || strings.Count(r.Output(), "has a problem") != 2 {
+			t.Errorf("%d publishes, and the status is %v", r.Publishes(), r.Env.Status.Snapshot())
+		}
+	})
+}
+
+func TestEventsThatCannotBeRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, c, list := newService(t, "https://google.test", 1)
+		c.StatusEvents, g.events["u0@example.com"] = true, []object{g.event("focusTime", 0, 1)}
+		r := g.start(c, list)
+		r.AwaitCalendar("u0", "Focus 0..1")
+		for want, fault := range map[string]http.HandlerFunc{
+			"500 Internal Server Error (backendError)": refusal(http.StatusInternalServerError, "backendError"),
+			"more than 8 pages": func(w http.ResponseWriter, _ *http.Request) {
+				answer(w, http.StatusOK, object{"nextPageToken": "again"})
+			},
+		} {
+			g.change(func() { g.eventsFault = fault })
+			time.Sleep(calendars.DefaultInterval)
+			r.AwaitProblem("u0", want)
+			r.AwaitCalendar("u0", "Focus 0..1")
+		}
+		g.change(func() { g.scopes, g.tokens, g.eventsFault = []string{freeBusyScope}, map[string]grant{}, nil })
+		time.Sleep(calendars.DefaultInterval)
+		r.AwaitProblem("u0", "partial: out-of-office and focus time are not recognized: the connector could not sign in: 401 Unauthorized (unauthorized_client)")
+		r.AwaitCalendar("u0", "Meeting 0..1")
+	})
+}
+
+func TestThrottlingBacksOff(t *testing.T) {
+	for status, reason := range map[int]string{http.StatusForbidden: "userRateLimitExceeded", http.StatusTooManyRequests: "rateLimitExceeded"} {
+		synctest.Test(t, func(t *testing.T) {
+			g, c, list := newService(t, "https://google.test", 1)
+			c.StatusEvents, g.eventsFault = true, refusal(status, reason)
+			r := g.start(c, list)
+			time.Sleep(time.Minute)
+			r.AwaitProblem("u0", reason)
+			g.change(func() {
+				var waits []time.Duration
+				for i, at := range g.queries[1:] {
+					waits = append(waits, at.Sub(g.queries[i]))
+				}
+				if fmt.Sprint(waits) != "[5s 10s 20s]" || r.Publishes() != 0 {
+					t.Errorf("status %d: the pauses are %v, with %d publishes", status, waits, r.Publishes())
+				}
+				g.eventsFault = nil
+			})
+			r.AwaitCalendar("u0", "Meeting 0..1")
+		})
+	}
+}
+
+func TestOutageKeepsCalendars(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, c, list := newService(t, "https://google.test", 20)
+		r := g.start(c, list)
+		r.AwaitCalendar("u19", "Meeting 19..20")
+		g.change(func() { g.queryFault = refusal(http.StatusForbidden, "accessNotConfigured") })
+		time.Sleep(3 * time.Hour)
+		if failure := r.Env.Status.Snapshot().Failure; !strings.Contains(failure, "403 Forbidden (accessNotConfigured)") || r.Publishes() != 20 {
+			t.Errorf("%d publishes, and the failure is %q", r.Publishes(), failure)
+		}
+	})
+}
+
+func TestCheckRefusesOtherKeys(t *testing.T) {
+	c := Type.New().(*Connector)
+	c.KeyFile = writeKey(t, []byte(`{"installed":{"client_secret":"`+calendartest.Secret+`"}}`))
+	if err := c.Check(); fmt.Sprint(err) != "key-file: is not the JSON key of a service account" {
+		t.Error(err)
+	}
+}

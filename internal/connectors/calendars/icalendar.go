@@ -1,0 +1,87 @@
+package calendars
+
+import (
+	"errors"
+	"fmt"
+
+	"rollcall/client"
+	"rollcall/internal/connectors"
+	"rollcall/internal/connectors/ical"
+	"rollcall/internal/parse"
+	"rollcall/presence"
+)
+
+// ReaderSettings are the settings of the connectors that read iCalendar data.
+type ReaderSettings struct {
+	TimeZone   string `yaml:"time-zone"`   // applies if neither the directory nor the calendar names a zone
+	NeedGuests bool   `yaml:"need-guests"` // an event without another attendee is no meeting
+}
+
+// Check validates the settings.
+func (s *ReaderSettings) Check() error {
+	if _, err := parse.Zone(s.TimeZone); err != nil {
+		return connectors.Invalid("time-zone", "%w", err)
+	}
+	return nil
+}
+
+// Reader collects the entries of one person from iCalendar documents.
+type Reader struct {
+	options ical.Options
+	entries []client.Entry
+	skipped int
+	first   *ical.Problem // the first skipped event, or else the first problem
+}
+
+// NewReader returns a Reader for an account.
+func (s *ReaderSettings) NewReader(a Account, w Window) *Reader {
+	zone, _ := parse.Zone(s.TimeZone) // Check has refused an invalid zone.
+	return &Reader{options: ical.Options{
+		From: w.From, To: w.To, Zone: a.zone(), DefaultZone: zone, Owners: a.Addresses, NeedGuests: s.NeedGuests,
+	}}
+}
+
+var kinds = map[ical.Class]presence.EntryKind{
+	ical.Meeting: presence.Meeting, ical.Focus: presence.Focus, ical.OutOfOffice: presence.OutOfOffice,
+}
+
+// mergeAbove is the number of collected entries above which a Reader merges them, to bound its memory.
+const mergeAbove = 50_000
+
+// Read adds the events of a document. The error's text is safe to show.
+func (r *Reader) Read(document []byte) error {
+	result, err := ical.Read(document, r.options)
+	if err != nil {
+		return err
+	}
+	for _, o := range result.Occurrences {
+		if kind, counts := kinds[o.Class]; counts {
+			r.entries = append(r.entries, client.Entry{Kind: kind, Start: o.Start, End: o.End})
+		}
+	}
+	if len(r.entries) > mergeAbove {
+		if r.entries = merged(r.entries); len(r.entries) > mergeAbove/2 {
+			return ical.ErrTooComplex
+		}
+	}
+	r.skipped += result.Skipped
+	for _, p := range result.Problems {
+		if r.first == nil || p.Skipped && !r.first.Skipped {
+			r.first = &p
+		}
+	}
+	return nil
+}
+
+// Reading returns the collected entries, with a warning that names the first skipped event.
+func (r *Reader) Reading() *Reading {
+	reading := &Reading{Entries: r.entries}
+	switch {
+	case r.first == nil:
+	case r.skipped > 1:
+		reading.Warning = fmt.Errorf("%s (%d events were skipped in all)", r.first, r.skipped)
+	default:
+		reading.Warning = errors.New(r.first.String())
+	}
+	return reading
+}

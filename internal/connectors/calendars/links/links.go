@@ -1,0 +1,137 @@
+// Package links is the connector for the iCalendar links that people paste on the page.
+//
+// A link is a secret, so no part of it appears in a log, a status or a metric. It is also an address of the user's
+// choice, so it and each redirect are fetched under the rules of package outbound.
+package links
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"rollcall/client"
+	"rollcall/internal/connectors"
+	"rollcall/internal/connectors/calendars"
+	"rollcall/internal/connectors/calendars/remote"
+	"rollcall/internal/outbound"
+)
+
+// Type describes the connector.
+var Type = connectors.Type{Name: "calendar-links", Subject: connectors.Calendar, Links: true, New: func() connectors.Connector {
+	return &Connector{Settings: calendars.Settings{Interval: calendars.DefaultInterval, Concurrency: 32}}
+}}
+
+// Connector has the connector's settings.
+type Connector struct {
+	calendars.Settings
+	calendars.ReaderSettings
+	AllowHosts    []string `yaml:"allow-hosts"`    // hosts that may have addresses that are not public
+	AllowLoopback bool     `yaml:"allow-loopback"` // allow this machine's own addresses, also over plain HTTP
+}
+
+// Check implements connectors.Connector.
+func (c *Connector) Check() error {
+	errs := []error{c.Settings.Check(), c.ReaderSettings.Check()}
+	for _, host := range c.AllowHosts {
+		if host == "" || strings.ContainsAny(host, "/*, ") || strings.Count(host, ":") == 1 {
+			errs = append(errs, connectors.Invalid("allow-hosts", "%q is not a host name or address: leave out scheme, port, path and wildcards", host))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Run implements connectors.Connector.
+func (c *Connector) Run(ctx context.Context, env *connectors.Env) error {
+	s := c.newSource()
+	defer s.client.Close()
+	return calendars.Run(ctx, env, c.Settings, s, env.Links(ctx), accountOf)
+}
+
+func accountOf(link client.CalendarLink) calendars.Account {
+	a := calendars.AccountOf(client.Person{User: link.User, Mail: link.Mail, TimeZone: link.TimeZone})
+	a.Link = link.ID
+	a.Location, _, _ = strings.Cut(link.URL, "#")
+	if u, err := url.Parse(a.Location); err == nil {
+		a.Host = strings.ToLower(u.Host)
+	}
+	return a
+}
+
+const maxRedirects = 5
+
+var errPrivate = fmt.Errorf("the link %w: an administrator can add its host to allow-hosts", outbound.ErrPrivate)
+
+type source struct {
+	reader calendars.ReaderSettings
+	policy outbound.Policy
+	client *remote.Client
+}
+
+func (c *Connector) newSource() *source {
+	s := &source{reader: c.ReaderSettings, policy: outbound.NewPolicy(c.AllowHosts, c.AllowLoopback)}
+	transport := s.policy.Transport()
+	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 4*c.Concurrency, c.Concurrency
+	s.client = &remote.Client{HTTP: &http.Client{Transport: transport, CheckRedirect: s.checkRedirect}}
+	return s
+}
+
+func (s *source) checkRedirect(req *http.Request, via []*http.Request) error {
+	if len(via) > maxRedirects {
+		return remote.Refusal(fmt.Sprintf("the link is redirected more than %d times", maxRedirects))
+	}
+	req.Header.Del("Referer") // The HTTP client has set it to the secret link.
+	req.URL.Fragment = ""
+	if _, err := s.policy.Check(req.URL.String()); err != nil {
+		return remote.Refusal("the link is redirected to one that is refused: it " + err.Error())
+	}
+	return nil
+}
+
+func (*source) BatchSize() int { return 1 }
+
+func (s *source) Fetch(ctx context.Context, w calendars.Window, requests []calendars.Request) []calendars.Result {
+	reading, err := s.get(ctx, w, requests[0])
+	if errors.Is(err, outbound.ErrPrivate) {
+		err = errPrivate
+	} else if _, ok := errors.AsType[*remote.RequestError](err); ok {
+		err = errors.New(err.Error()) // The wrapped cause would be logged, and names the link's host.
+	}
+	return []calendars.Result{{Reading: reading, Err: err}}
+}
+
+// validator is the header of a conditional request.
+type validator struct{ name, value string }
+
+func (s *source) get(ctx context.Context, w calendars.Window, r calendars.Request) (reading *calendars.Reading, err error) {
+	u, err := s.policy.Check(r.Location)
+	if err != nil {
+		return nil, fmt.Errorf("the link %w", err)
+	}
+	req := (&http.Request{Method: http.MethodGet, URL: u, Header: http.Header{"Accept": {"text/calendar, */*;q=0.5"}}}).WithContext(ctx)
+	if r.Last != nil {
+		if v, ok := r.Last.State.(validator); ok {
+			req.Header.Set(v.name, v.value)
+		}
+	}
+	err = s.client.Do(req, func(header http.Header, body []byte) error {
+		reader := s.reader.NewReader(r.Account, w)
+		if err := reader.Read(body); err != nil {
+			return err
+		}
+		reading = reader.Reading()
+		if tag := header.Get("ETag"); tag != "" {
+			reading.State = validator{"If-None-Match", tag}
+		} else if modified := header.Get("Last-Modified"); modified != "" && modified != header.Get("Date") {
+			// A calendar that was modified in the second of the answer could change again with the same time.
+			reading.State = validator{"If-Modified-Since", modified}
+		}
+		return nil
+	})
+	if r.Last != nil && remote.HasStatus(err, http.StatusNotModified) {
+		return r.Last, nil
+	}
+	return reading, err
+}

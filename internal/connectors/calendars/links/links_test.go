@@ -1,0 +1,240 @@
+package links
+
+import (
+	"compress/gzip"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rollcall/client"
+	"rollcall/internal/connectors/calendars"
+	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/internal/connectors/ical"
+)
+
+const secretPath = "/private-" + calendartest.Secret + "/basic.ics?token=" + calendartest.Secret
+
+// host is a server whose handler a test can replace.
+type host struct {
+	*httptest.Server
+	handler  atomic.Value
+	requests atomic.Int64
+}
+
+func newHost(t *testing.T, handler http.HandlerFunc) *host {
+	h := &host{}
+	h.serve(handler)
+	h.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h.requests.Add(1)
+		h.handler.Load().(http.HandlerFunc)(w, r)
+	}))
+	t.Cleanup(h.Close)
+	return h
+}
+
+func (h *host) serve(handler http.HandlerFunc) { h.handler.Store(handler) }
+
+func text(body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }
+}
+
+func compressed(body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Encoding", "gzip")
+		z, _ := gzip.NewWriterLevel(w, gzip.BestSpeed)
+		_, _ = io.WriteString(z, body)
+		_ = z.Close()
+	}
+}
+
+func redirect(to string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, to, http.StatusFound) }
+}
+
+var base = calendartest.Base()
+
+func start(t *testing.T, url string) *calendartest.Rig {
+	c := &Connector{Settings: calendars.Settings{Interval: 20 * time.Millisecond, Concurrency: 2}, AllowLoopback: true}
+	r := calendartest.Start(t, base, c.Run)
+	r.Links <- []client.CalendarLink{{ID: "link-1", User: "ada", Mail: "Ada@example.com", TimeZone: "+02:00", URL: url}}
+	return r
+}
+
+func TestLinkIsReadUntilItIsRemoved(t *testing.T) {
+	t.Parallel()
+	day := base.Add(24 * time.Hour).Format("20060102")
+	h := newHost(t, compressed(calendartest.Document(
+		calendartest.Event("daily", base, 9, 10, "RRULE:FREQ=DAILY;COUNT=2"),
+		calendartest.Event("free", base, 11, 12, "TRANSP:TRANSPARENT"),
+		calendartest.Event("declined", base, 13, 14, "ATTENDEE;PARTSTAT=DECLINED:mailto:ada@example.com"),
+		"BEGIN:VEVENT\r\nUID:away\r\nDTSTART;VALUE=DATE:"+day+"\r\nX-MICROSOFT-CDO-BUSYSTATUS:OOF\r\nEND:VEVENT\r\n",
+		calendartest.Event("bad-"+calendartest.Secret, base, 15, 16, "RRULE:FREQ="+calendartest.Secret),
+	)))
+	r := start(t, h.URL+secretPath+"#part")
+	r.AwaitCalendar("ada/link-1", "Meeting 9..10, OutOfOffice 22..46, Meeting 33..34")
+	r.AwaitProblem("ada", "was skipped")
+	r.Links <- nil
+	r.AwaitCalendar("ada/link-1", "empty")
+	r.AwaitProblem("ada", "none")
+}
+
+func TestConditionalRequests(t *testing.T) {
+	t.Parallel()
+	for _, header := range []string{"ETag", "Last-Modified"} {
+		var downloads atomic.Int64
+		version := func(n int) http.HandlerFunc {
+			return func(w http.ResponseWriter, r *http.Request) {
+				value, sent := fmt.Sprintf(`W/"%d"`, n), r.Header.Get("If-None-Match")
+				if header == "Last-Modified" {
+					value, sent = time.Unix(int64(n), 0).UTC().Format(http.TimeFormat), r.Header.Get("If-Modified-Since")
+				}
+				if w.Header().Set(header, value); sent == value {
+					w.WriteHeader(http.StatusNotModified)
+					return
+				}
+				downloads.Add(1)
+				text(calendartest.Document(calendartest.Event("a", base, 0, n)))(w, r)
+			}
+		}
+		h := newHost(t, version(1))
+		r := start(t, h.URL+secretPath)
+		r.AwaitCalendar("ada/link-1", "Meeting 0..1")
+		calendartest.Await(func() bool { return h.requests.Load() > 4 })
+		h.serve(version(2))
+		r.AwaitCalendar("ada/link-1", "Meeting 0..2")
+		if downloads.Load() != 2 || r.Publishes() != 2 || r.Problem("ada") != "none" {
+			t.Errorf("%s: %d downloads, %d publishes, problem %q", header, downloads.Load(), r.Publishes(), r.Problem("ada"))
+		}
+	}
+}
+
+func TestFailuresKeepTheCalendarAndNameTheCause(t *testing.T) {
+	t.Parallel()
+	good := calendartest.Document(calendartest.Event("a", base, 9, 10))
+	h := newHost(t, text(good))
+	r := start(t, h.URL+secretPath)
+	r.AwaitCalendar("ada/link-1", "Meeting 9..10")
+	raw := func(answer string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			conn, _, _ := http.NewResponseController(w).Hijack()
+			_, _ = io.WriteString(conn, answer)
+			_ = conn.Close()
+		}
+	}
+	for want, handler := range map[string]http.HandlerFunc{
+		"401 Unauthorized":      func(w http.ResponseWriter, r *http.Request) { http.Error(w, r.URL.String(), http.StatusUnauthorized) },
+		"404 Not Found":         raw("HTTP/1.1 404 " + secretPath + "\r\n\r\n"),
+		"a web page":            text("<!DOCTYPE html><html><title>" + secretPath + "</title></html>"),
+		"not an iCalendar file": text(""),
+		"is incomplete":         text(strings.TrimSuffix(good, "END:VCALENDAR\r\n")),
+		"broke off":             raw("HTTP/1.1 200 OK\r\nContent-Length: 9999\r\n\r\n" + good),
+		"was not reached":       raw(secretPath + "\r\n\r\n"),
+		"larger than 20 MiB":    compressed(good + strings.Repeat("\n", ical.MaxSize)),
+		"more than 5 times":     redirect(secretPath),
+		"must begin with https": redirect(strings.Replace(h.URL, "http:", "ftp:", 1) + secretPath),
+	} {
+		h.serve(handler)
+		r.AwaitProblem("ada", want)
+		h.serve(text(good))
+		r.AwaitProblem("ada", "none")
+	}
+	h.Close()
+	r.AwaitProblem("ada", "the server was not reached")
+	if r.Publishes() != 1 || strings.Contains(r.Output(), h.Listener.Addr().String()) {
+		t.Errorf("%d publishes, and the log:\n%s", r.Publishes(), r.Output())
+	}
+}
+
+func TestRedirectDoesNotPassTheLinkOn(t *testing.T) {
+	t.Parallel()
+	target := newHost(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(fmt.Sprint(r.Header), calendartest.Secret) {
+			t.Errorf("the second host got %v", r.Header)
+		}
+		text(calendartest.Document(calendartest.Event("a", base, 9, 10)))(w, r)
+	})
+	start(t, newHost(t, redirect(target.URL)).URL+secretPath).AwaitCalendar("ada/link-1", "Meeting 9..10")
+}
+
+func fetch(t testing.TB, s *source, url string) error {
+	window := calendars.Window{From: base, To: base.Add(time.Hour)}
+	return s.Fetch(t.Context(), window, []calendars.Request{{Account: calendars.Account{Location: url}}})[0].Err
+}
+
+func TestAddressRulesApplyToLinksAndRedirects(t *testing.T) {
+	t.Parallel()
+	var reached atomic.Int64
+	server := httptest.NewUnstartedServer(nil)
+	byAddress := "https://" + server.Listener.Addr().String()
+	byName := strings.Replace(byAddress, "127.0.0.1", "localhost", 1)
+	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if to := r.URL.Query().Get("to"); to != "" {
+			redirect(to)(w, r)
+			return
+		}
+		reached.Add(1)
+		text(calendartest.Document())(w, r)
+	})
+	server.StartTLS()
+	defer server.Close()
+	for _, c := range []struct{ allowed, url, want string }{
+		{"other.example", byAddress, "not public: an administrator can add its host to allow-hosts"},
+		{"other.example", byName, "not public: an administrator can add its host to allow-hosts"},
+		{"127.0.0.1", byAddress + "?to=" + byName, "not public"},
+		{"127.0.0.1", byAddress + "?to=" + strings.Replace(byAddress, "https", "http", 1), "must begin with https"},
+		{"127.0.0.1", strings.Replace(byAddress, "https", "http", 1), "must begin with https"},
+		{"127.0.0.1", byAddress + "?to=" + byAddress, "<nil>"},
+	} {
+		s := (&Connector{AllowHosts: []string{c.allowed}}).newSource()
+		s.client.HTTP.Transport.(*http.Transport).TLSClientConfig = server.Client().Transport.(*http.Transport).TLSClientConfig
+		if err := fetch(t, s, c.url); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: %v, want %s", c.url, err, c.want)
+		}
+		s.client.Close()
+	}
+	if reached.Load() != 1 {
+		t.Errorf("the calendar was fetched %d times, want once", reached.Load())
+	}
+}
+
+// stalled is a transport that sends the header of an answer and then nothing.
+type stalled struct{}
+
+func (stalled) RoundTrip(req *http.Request) (*http.Response, error) {
+	body, w := io.Pipe()
+	go func() {
+		<-req.Context().Done()
+		w.CloseWithError(req.Context().Err())
+	}()
+	return &http.Response{StatusCode: http.StatusOK, Body: body}, nil
+}
+
+func TestStalledAnswerIsGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := (&Connector{}).newSource()
+		s.client.HTTP.Transport = stalled{}
+		if err := fetch(t, s, "https://calendar.test/"); fmt.Sprint(err) != "the server did not answer within 30 s" {
+			t.Error(err)
+		}
+	})
+}
+
+func TestCheck(t *testing.T) {
+	c := Type.New().(*Connector)
+	c.AllowHosts = []string{"cloud.internal", "10.0.0.7", "[fd00::1]"}
+	if err := c.Check(); err != nil {
+		t.Error(err)
+	}
+	c.AllowHosts, c.Interval, c.Concurrency, c.TimeZone = []string{"https://cloud.internal"}, 0, 0, "Berlin/Europe"
+	for _, setting := range []string{"allow-hosts:", "interval:", "concurrency:", "time-zone:"} {
+		if err := c.Check(); !strings.Contains(fmt.Sprint(err), setting) {
+			t.Errorf("%s is accepted: %v", setting, err)
+		}
+	}
+}

@@ -1,0 +1,293 @@
+package microsoft
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rollcall/client"
+	"rollcall/internal/connectors"
+	"rollcall/internal/connectors/calendars"
+	"rollcall/internal/connectors/calendars/calendartest"
+)
+
+type object = map[string]any
+
+// graph is a mock of Entra's token endpoint and of getSchedule, written from their documentation.
+type graph struct {
+	t    *testing.T
+	base time.Time
+	url  string
+
+	mu        sync.Mutex
+	secret    string
+	tokens    map[string]time.Time // the expiry of each valid token
+	issued    int
+	mailboxes map[string][]object // schedule items by address in lower case
+	failing   map[string]string   // response codes by address
+	pageSize  int
+	fault     http.HandlerFunc // answers in place of getSchedule
+	calls     []time.Time
+}
+
+func newGraph(t *testing.T, url string, people int) (*graph, *Connector, []client.Person) {
+	g := &graph{
+		t: t, base: calendartest.Base(), url: url, secret: calendartest.Secret, pageSize: 20,
+		tokens: map[string]time.Time{}, mailboxes: map[string][]object{}, failing: map[string]string{},
+	}
+	var list []client.Person
+	for i := range people {
+		list = append(list, client.Person{User: fmt.Sprint("u", i), Mail: fmt.Sprintf("U%d@example.com", i)})
+		g.mailboxes[strings.ToLower(list[i].Mail)] = []object{g.item("busy", i, i+1)}
+	}
+	c := Type.New().(*Connector)
+	c.Tenant, c.ClientID, c.LoginURL, c.GraphURL = "example.com", "app", url, url+"/"
+	c.ClientSecretFile = connectors.SecretFile(filepath.Join(t.TempDir(), "secret"))
+	writeSecret(t, c, calendartest.Secret)
+	if err := c.Check(); err != nil {
+		t.Fatal(err)
+	}
+	return g, c, list
+}
+
+func writeSecret(t *testing.T, c *Connector, secret string) {
+	if err := os.WriteFile(string(c.ClientSecretFile), []byte(secret+"\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (g *graph) item(status string, from, to int) object {
+	at := func(hours int) object {
+		return object{"dateTime": g.base.Add(time.Duration(hours) * time.Hour).Format("2006-01-02T15:04:05.0000000"), "timeZone": "UTC"}
+	}
+	return object{"isPrivate": false, "status": status, "subject": calendartest.Secret, "location": calendartest.Secret, "start": at(from), "end": at(to)}
+}
+
+func (g *graph) change(f func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	f()
+}
+
+func answer(w http.ResponseWriter, status int, body object) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(body)
+}
+
+func refuse(w http.ResponseWriter, status int, code string) {
+	answer(w, status, object{"error": object{"code": code, "message": "About " + calendartest.Secret}})
+}
+
+func (g *graph) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /example.com/oauth2/v2.0/token", g.token)
+	mux.HandleFunc("POST /v1.0/users/{mailbox}/calendar/getSchedule", g.getSchedule)
+	mux.ServeHTTP(w, r)
+}
+
+func (g *graph) token(w http.ResponseWriter, r *http.Request) {
+	if r.FormValue("grant_type") != "client_credentials" || r.FormValue("client_id") != "app" || r.FormValue("scope") != g.url+"/.default" {
+		g.t.Errorf("the request for a token has %v", r.Form)
+	}
+	if secret := r.FormValue("client_secret"); secret != g.secret {
+		answer(w, http.StatusUnauthorized, object{"error": "invalid_client", "error_description": "AADSTS7000215: " + secret + " is invalid."})
+		return
+	}
+	g.issued++
+	token := fmt.Sprint(calendartest.Secret, g.issued)
+	g.tokens["Bearer "+token] = time.Now().Add(3599 * time.Second)
+	answer(w, http.StatusOK, object{"token_type": "Bearer", "expires_in": 3599, "access_token": token})
+}
+
+func (g *graph) getSchedule(w http.ResponseWriter, r *http.Request) {
+	g.calls = append(g.calls, time.Now())
+	var request struct {
+		Schedules                []string
+		StartTime, EndTime       dateTime
+		AvailabilityViewInterval int
+	}
+	_ = json.NewDecoder(r.Body).Decode(&request)
+	from, _ := time.Parse(timeLayout, request.StartTime.DateTime)
+	to, _ := time.Parse(timeLayout, request.EndTime.DateTime)
+	_, exists := g.mailboxes[strings.ToLower(r.PathValue("mailbox"))]
+	switch days := to.Sub(from).Hours() / 24; {
+	case !time.Now().Before(g.tokens[r.Header.Get("Authorization")]):
+		refuse(w, http.StatusUnauthorized, "InvalidAuthenticationToken")
+	case g.fault != nil:
+		g.fault(w, r)
+	case !exists:
+		refuse(w, http.StatusNotFound, "ErrorInvalidUser")
+	case len(request.Schedules) > 20 || days < 14 || days >= 62 || request.AvailabilityViewInterval > 1440:
+		refuse(w, http.StatusBadRequest, "ErrorInvalidRequest")
+	default:
+		var value []object
+		for _, address := range request.Schedules[:min(g.pageSize, len(request.Schedules))] {
+			value = append(value, g.schedule(address))
+		}
+		answer(w, http.StatusOK, object{"value": value})
+	}
+}
+
+func (g *graph) schedule(address string) object {
+	items, exists := g.mailboxes[strings.ToLower(address)]
+	code := g.failing[address]
+	if !exists {
+		code = "ErrorMailRecipientNotFound"
+	}
+	if code != "" {
+		return object{"scheduleId": address, "error": object{"responseCode": code, "message": calendartest.Secret}}
+	}
+	return object{"scheduleId": strings.ToUpper(address), "availabilityView": "0", "scheduleItems": items, "workingHours": object{}}
+}
+
+// inGraph runs a test in virtual time, with a connector whose requests go straight to the mock.
+func inGraph(t *testing.T, people int, test func(*testing.T, *graph, *Connector, *calendartest.Rig, []client.Person)) {
+	synctest.Test(t, func(t *testing.T) {
+		g, c, list := newGraph(t, "https://graph.test", people)
+		s := c.newSource()
+		s.client.HTTP.Transport = calendartest.Transport(g.ServeHTTP)
+		test(t, g, c, calendartest.Start(t, g.base, func(ctx context.Context, env *connectors.Env) error {
+			return calendars.Run(ctx, env, c.Settings, s, env.People(ctx, ""), calendars.AccountOf)
+		}), list)
+	})
+}
+
+func TestStatusesAndTimes(t *testing.T) {
+	server := httptest.NewUnstartedServer(nil)
+	g, c, list := newGraph(t, "http://"+server.Listener.Addr().String(), 2)
+	local, bad := g.item("Busy", 20, 21), g.item("busy", 22, 23)
+	local["start"].(object)["timeZone"], local["end"].(object)["timeZone"] = "Tokyo Standard Time", "Tokyo Standard Time"
+	bad["end"] = object{"dateTime": calendartest.Secret}
+	g.mailboxes["u0@example.com"] = []object{
+		g.item("busy", 0, 24), g.item("busy", 1, 2), g.item("tentative", 3, 4), g.item("free", 5, 6), g.item("workingElsewhere", 7, 8),
+		g.item("oof", 24, 72), local, bad,
+	}
+	g.mailboxes["u1@example.com"] = []object{}
+	server.Config.Handler = g
+	server.Start()
+	defer server.Close()
+	r := calendartest.Start(t, g.base, c.Run)
+	r.People <- append(list, client.Person{User: "twin", Mail: list[0].Mail})
+	for _, user := range []string{"u0", "twin"} {
+		r.AwaitCalendar(user, "Meeting 1..2, Meeting 3..4, Meeting 11..12, OutOfOffice 24..72")
+	}
+	r.AwaitProblem("u0", "partial: events that were skipped because their times are unreadable: 1")
+	r.AwaitCalendar("u1", "empty")
+}
+
+func TestBatchesPagesAndErrorsOfSinglePeople(t *testing.T) {
+	inGraph(t, 60, func(t *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+		r.People <- list
+		r.AwaitCalendar("u59", "Meeting 59..60")
+		g.change(func() {
+			if len(g.calls) > 4 || g.issued != 1 {
+				t.Errorf("%d requests with %d tokens for 60 people", len(g.calls), g.issued)
+			}
+			for address := range g.mailboxes {
+				g.mailboxes[address] = []object{g.item("oof", 1, 2)}
+			}
+			g.pageSize, g.failing["u1@example.com"] = 7, "5006"
+			delete(g.mailboxes, "u0@example.com")
+		})
+		time.Sleep(calendars.DefaultInterval)
+		r.AwaitProblem("u0", "has no mailbox")
+		r.AwaitProblem("u1", "not available (5006)")
+		r.AwaitCalendar("u0", "Meeting 0..1")
+		for _, p := range list[2:] {
+			r.AwaitCalendar(p.User, "OutOfOffice 1..2")
+		}
+		time.Sleep(2 * time.Hour)
+		r.AwaitCalendar("u0", "empty")
+		r.AwaitCalendar("u1", "Meeting 1..2")
+	})
+}
+
+func TestRequestIsAddressedToAMailboxThatExists(t *testing.T) {
+	inGraph(t, 2, func(t *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+		r.People <- append([]client.Person{{User: "guest", Mail: "guest@example.org"}}, list...)
+		r.AwaitCalendar("u1", "Meeting 1..2")
+		r.AwaitProblem("guest", "has no mailbox")
+	})
+}
+
+func TestTokensExpireAndSecretsChange(t *testing.T) {
+	inGraph(t, 1, func(t *testing.T, g *graph, c *Connector, r *calendartest.Rig, list []client.Person) {
+		r.People <- list
+		time.Sleep(150 * time.Minute)
+		g.change(func() { clear(g.tokens) })
+		time.Sleep(calendars.DefaultInterval)
+		g.change(func() {
+			if g.issued != 4 || strings.Contains(r.Output(), "problem") || r.Publishes() != 1 {
+				t.Errorf("%d tokens, %d publishes, and the log:\n%s", g.issued, r.Publishes(), r.Output())
+			}
+			g.secret = "new"
+		})
+		time.Sleep(time.Hour + calendars.DefaultInterval)
+		r.AwaitProblem("u0", "could not sign in: 401 Unauthorized (AADSTS7000215)")
+		writeSecret(t, c, "new")
+		time.Sleep(calendars.DefaultInterval)
+		r.AwaitProblem("u0", "none")
+	})
+}
+
+func TestThrottlingAndOutages(t *testing.T) {
+	inGraph(t, 60, func(t *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+		r.People <- list
+		time.Sleep(calendars.DefaultInterval)
+		for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+			g.change(func() {
+				g.calls, g.fault = nil, func(w http.ResponseWriter, _ *http.Request) {
+					g.fault = nil
+					w.Header().Set("Retry-After", "280")
+					refuse(w, status, "ApplicationThrottled")
+				}
+			})
+			time.Sleep(2 * calendars.DefaultInterval)
+			g.change(func() {
+				for _, at := range g.calls {
+					if wait := at.Sub(g.calls[0]); wait > 0 && wait < 280*time.Second || strings.Contains(r.Output(), "problem") {
+						t.Fatalf("a request came %v after status %d, and the log is:\n%s", wait, status, r.Output())
+					}
+				}
+			})
+		}
+		for want, fault := range map[string]http.HandlerFunc{
+			"403 Forbidden (ErrorAccessDenied)": func(w http.ResponseWriter, _ *http.Request) { refuse(w, http.StatusForbidden, "ErrorAccessDenied") },
+			"502 Bad Gateway": func(w http.ResponseWriter, _ *http.Request) {
+				refuse(w, http.StatusBadGateway, "About "+calendartest.Secret)
+			},
+			"404 Not Found":     http.NotFound,
+			"not understood":    func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `{"value":[`) },
+			"omits this person": func(w http.ResponseWriter, _ *http.Request) { answer(w, http.StatusOK, object{}) },
+		} {
+			g.change(func() { g.fault = fault })
+			time.Sleep(time.Hour + 2*calendars.DefaultInterval)
+			r.AwaitProblem("u0", want)
+			if r.Publishes() != 60 {
+				t.Fatalf("%d publishes after %s", r.Publishes(), want)
+			}
+		}
+	})
+}
+
+func TestCheck(t *testing.T) {
+	c := Type.New().(*Connector)
+	c.Tenant, c.GraphURL, c.LoginURL = "../x", "http://graph.test", "login.test"
+	for _, want := range []string{"tenant:", "graph-url: must begin with https", "login-url: is not a URL"} {
+		if err := c.Check(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%v, want %s", err, want)
+		}
+	}
+}

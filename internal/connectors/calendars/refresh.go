@@ -1,0 +1,210 @@
+package calendars
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"rollcall/client"
+	"rollcall/internal/connectors"
+	"rollcall/internal/connectors/calendars/remote"
+	"rollcall/internal/pause"
+)
+
+const (
+	// removeAfter is how long a source must deny that a person has a calendar before the calendar is removed.
+	removeAfter = time.Hour
+	// The shortest and the longest pause after a server has throttled a read.
+	minPause = 5 * time.Second
+	maxPause = time.Hour
+	// publishAttempts is how often a calendar is sent before it is left for the next round.
+	publishAttempts = 3
+)
+
+// state is what the connector remembers about one calendar.
+type state struct {
+	account      *Account     // the account that reading belongs to
+	reading      *Reading     // the last successful reading
+	published    *publication // what the node has; nil if that is unknown
+	missingSince time.Time    // since when the source has denied that there is a calendar
+	throttles    int          // the number of consecutive throttled reads
+	throttled    bool         // the last read was throttled
+	removed      bool         // the last job removed the calendar of an account that has left the list
+	problem      string       // the text of the last reported problem
+}
+
+// refresher carries out jobs.
+type refresher struct {
+	env      *connectors.Env
+	settings Settings
+	source   Source
+	metrics  metrics
+}
+
+func newRefresher(env *connectors.Env, settings Settings, source Source) *refresher {
+	return &refresher{env, settings, source, newMetrics(env.Metrics)}
+}
+
+func (r *refresher) run(ctx context.Context, j *job) {
+	for _, it := range j.items {
+		it.state.throttled, it.state.removed = false, false
+	}
+	if j.accounts == nil {
+		it := j.items[0]
+		it.state.removed = r.publish(ctx, it, newPublication(nil, time.Now())) == nil
+		r.report(it, nil)
+		return
+	}
+	for i, result := range r.fetch(ctx, j) {
+		it := j.items[i]
+		var problem error
+		if result.Err == nil {
+			problem = r.accept(ctx, it, result.Reading)
+		} else {
+			problem = r.reject(ctx, j, it, result.Err)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if problem != nil || !it.state.throttled {
+			r.report(it, problem)
+		}
+	}
+}
+
+// fetch returns a result for each item of a job, with merged entries.
+func (r *refresher) fetch(ctx context.Context, j *job) []Result {
+	now := time.Now().UTC().Truncate(time.Second)
+	w := Window{now.Add(-readBack), now.Add(horizon + readAhead)}
+	results := make([]Result, len(j.items))
+	var requests []Request
+	var positions []int
+	for i, it := range j.items {
+		s := &it.state
+		if s.account != j.accounts[i] || s.reading != nil && s.reading.until.Before(now.Add(horizon)) {
+			s.account, s.reading = j.accounts[i], nil
+		}
+		if s.account.Location == "" {
+			results[i].Err = errNoLocation
+			continue
+		}
+		requests, positions = append(requests, Request{*s.account, s.reading}), append(positions, i)
+	}
+	if len(requests) == 0 {
+		return results
+	}
+	for i, result := range r.source.Fetch(ctx, w, requests) {
+		if reading := result.Reading; reading != nil && reading != requests[i].Last {
+			reading.Entries, reading.until = slices.Clone(merged(reading.Entries)), w.To
+		}
+		results[positions[i]] = result
+	}
+	return results
+}
+
+// accept publishes a reading unless the node has it already. It returns the problem to report, if there is one.
+func (r *refresher) accept(ctx context.Context, it *item, reading *Reading) error {
+	s, outcome := &it.state, "read"
+	if reading == s.reading {
+		outcome = "unchanged"
+	}
+	r.metrics.reads.WithLabelValues(outcome).Inc()
+	s.reading, s.missingSince, s.throttles = reading, time.Time{}, 0
+	if err := r.publish(ctx, it, newPublication(reading.Entries, time.Now())); err != nil {
+		return err
+	}
+	return connectors.Partial(reading.Warning)
+}
+
+// reject handles a failed read. It returns the problem to report, which is nil while the read is only briefly delayed.
+func (r *refresher) reject(ctx context.Context, j *job, it *item, err error) error {
+	s, now := &it.state, time.Now()
+	if asked, throttled := remote.Throttled(err); throttled {
+		r.metrics.reads.WithLabelValues("throttled").Inc()
+		wait := min(max(asked, minPause<<min(s.throttles, 10)), maxPause)
+		if until := now.Add(wait); until.After(j.notBefore) {
+			j.notBefore = until
+		}
+		s.throttles, s.throttled = s.throttles+1, true
+		if s.reading != nil && wait < r.settings.Interval {
+			return nil
+		}
+		return err
+	}
+	r.metrics.reads.WithLabelValues("failed").Inc()
+	if _, missing := errors.AsType[NoCalendarError](err); !missing {
+		s.missingSince = time.Time{}
+		return err
+	}
+	if s.missingSince.IsZero() {
+		s.missingSince = now
+	}
+	if now.Sub(s.missingSince) >= removeAfter {
+		s.reading = nil
+		return cmp.Or(r.publish(ctx, it, newPublication(nil, now)), err)
+	}
+	return err
+}
+
+// publish sends a calendar to a node, unless the node has it already.
+func (r *refresher) publish(ctx context.Context, it *item, p *publication) error {
+	if it.state.published.current(p, time.Now()) {
+		return nil
+	}
+	var source client.Source = client.Calendar{Key: cmp.Or(it.id.link, r.env.Name), Entries: p.entries}
+	if len(p.entries) == 0 {
+		source = client.Cleared{Source: source}
+	}
+	it.state.published = nil // A write that fails may have been stored all the same.
+	for attempt := 1; ; attempt++ {
+		_, err := r.env.API.Publish(ctx, client.For{User: it.id.user, Source: source})
+		if err == nil {
+			r.metrics.publishes.WithLabelValues("ok").Inc()
+			it.state.published = p
+			return nil
+		}
+		r.metrics.publishes.WithLabelValues("failed").Inc()
+		refusal, refused := errors.AsType[*client.Error](err)
+		if !refused {
+			return publishError{"no Rollcall node was reached", err}
+		}
+		if refusal.RetryAfter == 0 || attempt == publishAttempts || pause.For(ctx, min(refusal.RetryAfter, minPause)) != nil {
+			return publishError{fmt.Sprintf("Rollcall refused it (%s)", refusal.Code), err}
+		}
+	}
+}
+
+// publishError is a failed publish. Its text stays the same between attempts.
+type publishError struct {
+	text  string
+	cause error
+}
+
+func (e publishError) Error() string { return e.text }
+
+// report updates the person's status, and logs a problem when it begins, changes or ends.
+func (r *refresher) report(it *item, problem error) {
+	r.env.Status.Report(it.id.user, it.id.link, problem)
+	text := ""
+	if problem != nil {
+		text = problem.Error()
+	}
+	if text == it.state.problem {
+		return
+	}
+	it.state.problem = text
+	log := r.env.Log.With("user", it.id.user, "calendar", cmp.Or(it.id.link, r.env.Name))
+	if problem == nil {
+		log.Info("a calendar has no problem any more")
+		return
+	}
+	if e, ok := errors.AsType[*remote.RequestError](problem); ok && e.Unwrap() != nil {
+		log = log.With("cause", e.Unwrap())
+	} else if e, ok := errors.AsType[publishError](problem); ok {
+		log = log.With("cause", e.cause)
+	}
+	log.Warn("a calendar has a problem", "problem", text)
+}
