@@ -64,7 +64,7 @@ linters:
             rollcall/internal/rawsocket, rollcall/internal/recent, rollcall/internal/spelling, rollcall/persistence]
         # Connectors and the agent reach a node only through the public API and the Go SDK.
         connectors:
-          files: ["${base-path}/internal/{connectors,agent}/**", "!$test"]
+          files: ["${base-path}/internal/{connectors,agent}/**", "!${base-path}/internal/connectors/sip/siptest/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/client, rollcall/limit, rollcall/saved, rollcall/presence, rollcall/messages, rollcall/panics,
@@ -128,7 +128,7 @@ linters:
             - {pkg: rollcall/test, desc: imports only point down}
         # The rules and the basics do no I/O and take no locks. forbidigo keeps them from reading the clock.
         pure:
-          files: ["${base-path}/{limit,shard,saved,presence,trouter,replication/protocol,internal/tally}/**", "!$test"]
+          files: ["${base-path}/{limit,shard,saved,presence,trouter,replication/protocol,internal/tally,internal/connectors/sip/dialoginfo,internal/connectors/sip/subscriber}/**", "!$test"]
           list-mode: lax
           allow: [net/netip, net/url]
           deny: [{pkg: net}, {pkg: os}, {pkg: sync}, {pkg: syscall}]
@@ -178,6 +178,9 @@ linters:
         caldav:
           files: [$all, "!${base-path}/internal/connectors/calendars/caldav/**", "!$test"]
           deny: [{pkg: github.com/emersion}]
+        sip:
+          files: [$all, "!${base-path}/internal/connectors/sip/link/**", "!$test"]
+          deny: [{pkg: github.com/emiago/sipgo}, {pkg: github.com/icholy/digest}]
         jose:
           files: [$all, "!${base-path}/gateway/auth/**", "!$test"]
           deny: [{pkg: github.com/go-jose}]

@@ -56,15 +56,15 @@ trial: ## the steps of docs/operations.md with the deb, in a container with syst
 	@$(STEP) trial tools/trial
 
 .PHONY: quick
-quick: build lint bin/dex bin/slapd radicale ## the daily round: build, linter with vet, Go tests without the race detector; two minutes, less after small changes
+quick: build lint bin/dex bin/slapd bin/kamailio radicale ## the daily round: build, linter with vet, Go tests without the race detector; two minutes, less after small changes
 	@$(COMPILE_ENV) $(STEP) test-quick go test $(QUICKFLAGS) $(REAL_TIME) ./...
 
 .PHONY: test
-test: build bin/slapd tools/oidc/node_modules/.package-lock.json ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
+test: build bin/slapd bin/kamailio tools/oidc/node_modules/.package-lock.json ## all tests: Go with the race detector, browser, Graph client, SDK; installs what they need
 	@tools/beside "compile-race test-go" "test-norace e2e acceptance sdk monitoring"
 
 .PHONY: test-go
-test-go: bin/dex bin/slapd radicale ## the Go tests alone
+test-go: bin/dex bin/slapd bin/kamailio radicale ## the Go tests alone
 	@[ "$$(id -u)" -ne 0 ] || tools/need mkfs.ext4=e2fsprogs mount || true # for the tests that mount disks
 	@tools/need curl jq || true # without them the test of the recipes is skipped, or fails in CI
 	@$(RACE_ENV) GORACE=atexit_sleep_ms=0 $(STEP) test-go \
@@ -198,7 +198,7 @@ api-check: ## fail when a Go program written against the last release would no l
 	@cd tools && ./step api-check go run ./apicheck ../bin/cb9ce71 ..
 
 .PHONY: bench
-bench: ## every benchmark once
+bench: bin/kamailio ## every benchmark once
 	@$(STEP) bench tools/bench
 
 .PHONY: figures
@@ -257,6 +257,11 @@ bin/slapd:
 .PHONY: radicale
 radicale:
 	@tools/need /usr/lib/python3/dist-packages/radicale=python3-radicale || true
+
+# Without it the tests with a telephone system are skipped, or fail in CI.
+bin/kamailio:
+	@$(STEP) kamailio tools/unpack $@ kamailio kamailio-presence-modules sip-tester libxml2 'libicu72|libicu76' libncursesw6 \
+		'libgsl27|libgsl28' libgslcblas0 'libpcap0.8|libpcap0.8t64' libdbus-1-3 libsctp1 || true
 
 bin/centrifugo:
 	@GOBIN="$(CURDIR)/bin" $(STEP) centrifugo tools/retry go install github.com/centrifugal/centrifugo/v6@v6.9.1

@@ -7,6 +7,7 @@ import (
 	"rollcall/internal/connectors/calendars/google"
 	"rollcall/internal/connectors/calendars/links"
 	"rollcall/internal/connectors/calendars/microsoft"
+	"rollcall/internal/connectors/sip"
 )
 
 // Types are the values that the setting "type" of a connector can have.
@@ -16,4 +17,5 @@ var Types = []connectors.Type{
 	caldav.Type,
 	microsoft.Type,
 	google.Type,
+	sip.Type,
 }

@@ -1,0 +1,204 @@
+// Package siptest runs Debian's Kamailio as a telephone system for tests, and makes calls through it with sipp. "make
+// bin/kamailio" unpacks both. Everything listens on the loopback address.
+package siptest
+
+import (
+	"crypto/rand"
+	"embed"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"text/template"
+	"time"
+
+	"rollcall/internal/pause"
+	"rollcall/internal/skip"
+)
+
+// The values that every server has.
+const (
+	User     = "rollcall"
+	Password = "p(a)ss*"
+	Unknown  = "404"          // an extension that the server does not know
+	Party    = "secretcaller" // the other party of every call; it is also part of the Call-ID
+)
+
+const patience = 60 * time.Second
+
+//go:embed kamailio.cfg caller.xml callee.xml
+var files embed.FS
+
+// Server is a running Kamailio that asks for a password, over UDP and TCP. It stops when the test ends.
+type Server struct {
+	Addr, PasswordFile string
+
+	t         testing.TB
+	root, dir string
+	process   *exec.Cmd
+}
+
+// Start runs a server.
+func Start(t testing.TB) *Server {
+	t.Helper()
+	s := &Server{t: t, root: unpacked(t), dir: t.TempDir()}
+	s.Addr, s.PasswordFile = "127.0.0.1:"+s.freePort(), s.dir+"/password"
+	s.must(os.CopyFS(s.dir, files))
+	s.must(os.WriteFile(s.PasswordFile, []byte(Password+"\r\n"), 0o600))
+	t.Cleanup(s.Stop)
+	s.Restart()
+	return s
+}
+
+// Restart stops the server if it runs, and starts it on the same address without subscriptions and calls.
+func (s *Server) Restart() {
+	s.t.Helper()
+	s.Stop()
+	dir := s.t.TempDir()
+	s.must(os.CopyFS(dir+"/tables", os.DirFS(s.root+"/usr/share/kamailio/dbtext/kamailio")))
+	var config strings.Builder
+	s.must(template.Must(template.ParseFS(files, "kamailio.cfg")).Execute(&config, map[string]string{
+		"Addr": s.Addr, "Tables": dir + "/tables", "Password": Password, "Unknown": Unknown,
+	}))
+	s.must(os.WriteFile(dir+"/kamailio.cfg", []byte(config.String()), 0o600))
+	modules, _ := filepath.Glob(s.root + "/usr/lib/*/kamailio/modules") // the pattern is valid
+	s.process = s.command("usr/sbin/kamailio", "-f", dir+"/kamailio.cfg", "-L", strings.Join(modules, ":"), "-DD", "-E", "-Y", dir, "-m", "128")
+	s.must(s.process.Start())
+	s.await("Kamailio answers", s.answers)
+}
+
+// Stop ends the server, which tells its subscribers nothing.
+func (s *Server) Stop() {
+	if s.process != nil && s.process.Process != nil {
+		_ = s.process.Process.Signal(syscall.SIGTERM) // it may have exited
+		_ = s.process.Wait()
+	}
+	s.process = nil
+}
+
+func (s *Server) answers() bool {
+	conn, err := net.Dial("udp", s.Addr)
+	s.must(err)
+	defer func() { _ = conn.Close() }()
+	_, _ = conn.Write(request("OPTIONS", rand.Text(), conn.LocalAddr())) // a failure shows in the read
+	s.must(conn.SetDeadline(time.Now().Add(time.Second)))
+	_, err = conn.Read(make([]byte, 2048))
+	return err == nil
+}
+
+func request(method, callID string, from net.Addr) []byte {
+	return fmt.Appendf(nil, "%s sip:127.0.0.1 SIP/2.0\r\nVia: SIP/2.0/UDP %s;branch=z9hG4bK%s\r\nFrom: <sip:test@127.0.0.1>;tag=1\r\n"+
+		"To: <sip:127.0.0.1>\r\nCall-ID: %s\r\nCSeq: 9 %[1]s\r\nContent-Length: 0\r\n\r\n", method, from, rand.Text(), callID)
+}
+
+// Call is a call from Party to an extension. Each of its two phones is a sipp process.
+type Call struct {
+	s                      *Server
+	id, log                string
+	callerPort, calleePort string
+}
+
+// Call calls an extension, and returns when it rings.
+func (s *Server) Call(extension string) *Call {
+	s.t.Helper()
+	c := &Call{s: s, id: rand.Text() + "@" + Party, log: s.t.TempDir() + "/log", callerPort: s.freePort(), calleePort: s.freePort()}
+	s.phone("callee.xml", c.calleePort)
+	s.phone("caller.xml", c.callerPort, "-s", extension, "-cid_str", c.id, "-key", "party", Party, "-key", "callee", c.calleePort,
+		"-r", "1000", "-trace_logs", "-log_file", c.log, s.Addr)
+	c.await("ringing")
+	return c
+}
+
+// Answer picks up the extension's phone, and returns without waiting for the caller to notice.
+func (c *Call) Answer() { c.signal(c.calleePort) }
+
+// HangUp makes the caller end a call that has been answered.
+func (c *Call) HangUp() {
+	c.await("answered")
+	c.signal(c.callerPort)
+}
+
+// signal sends the MESSAGE that a phone's scenario waits for.
+func (c *Call) signal(port string) {
+	conn, err := net.Dial("udp", "127.0.0.1:"+port)
+	c.s.must(err)
+	_, err = conn.Write(request("MESSAGE", c.id, conn.LocalAddr()))
+	c.s.must(err)
+	c.s.must(conn.Close())
+}
+
+func (c *Call) await(event string) {
+	c.s.await("the caller logs "+event, func() bool {
+		log, _ := os.ReadFile(c.log) // sipp may not have created it yet
+		return strings.Contains(string(log), event)
+	})
+}
+
+func (s *Server) phone(scenario, port string, args ...string) {
+	cmd := s.command("usr/bin/sipp", append([]string{
+		"-sf", scenario, "-i", "127.0.0.1", "-bind_local", "-p", port, "-ci", "127.0.0.1", "-cp", s.freePort(), "-m", "1", "-nostdin",
+	}, args...)...)
+	s.must(cmd.Start())
+	s.t.Cleanup(func() {
+		_ = cmd.Process.Kill() // it has exited if the call has ended
+		_ = cmd.Wait()
+	})
+}
+
+func (s *Server) command(program string, args ...string) *exec.Cmd {
+	var libraries []string
+	for _, pattern := range []string{"/lib/*-linux-*", "/usr/lib/*-linux-*", "/usr/lib/*-linux-*/kamailio"} {
+		found, _ := filepath.Glob(s.root + pattern) // the pattern is valid
+		libraries = append(libraries, found...)
+	}
+	cmd := exec.Command(filepath.Join(s.root, program), args...)
+	cmd.Dir, cmd.Env, cmd.Stderr = s.dir, []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}, s.t.Output()
+	return cmd
+}
+
+// freePort returns a port that is free for both UDP and TCP.
+func (s *Server) freePort() (port string) {
+	s.await("a port is free", func() bool {
+		tcp, err := net.Listen("tcp", "127.0.0.1:0")
+		s.must(err)
+		defer func() { _ = tcp.Close() }()
+		port = strconv.Itoa(tcp.Addr().(*net.TCPAddr).Port)
+		udp, err := net.ListenPacket("udp", tcp.Addr().String())
+		return err == nil && udp.Close() == nil
+	})
+	return port
+}
+
+func (s *Server) await(what string, holds func() bool) {
+	s.t.Helper()
+	for deadline := time.Now().Add(patience); !holds(); s.must(pause.For(s.t.Context(), 5*time.Millisecond)) {
+		if time.Now().After(deadline) {
+			s.t.Fatal("timed out waiting until " + what)
+		}
+	}
+}
+
+func (s *Server) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// unpacked returns the folder bin/kamailio of the repository.
+func unpacked(t testing.TB) string {
+	for up := "."; len(up) < 20; up += "/.." {
+		if root, err := filepath.Abs(up + "/bin/kamailio"); err == nil {
+			if _, err := os.Stat(root); err == nil {
+				return root
+			}
+		}
+	}
+	skip.OutsideCI(t, "Kamailio is missing: make bin/kamailio")
+	return ""
+}
