@@ -24,6 +24,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/apikey"
 	"rollcall/internal/backlog"
+	"rollcall/internal/connectorstore"
 	"rollcall/internal/cookiekeys"
 	"rollcall/internal/histories"
 	"rollcall/internal/replicated"
@@ -96,6 +97,7 @@ type System struct {
 	revocations   *revocation.Revocations
 	cookieKeys    *cookiekeys.Keys
 	keys          *apikey.Keys
+	connectors    *connectorstore.Store
 	histories     *histories.Service
 	gained        chan struct{}
 	closing       sync.Once

@@ -85,6 +85,32 @@ func TestChartGivesThePageItsSecret(t *testing.T) {
 		"page: true\n", `page-client-secret-file: "`+folder+`/client-secret"`)
 }
 
+func TestChartRunsConnectors(t *testing.T) {
+	begin(t)
+	if _, ok := render(t, "podMonitor.enabled=true")["Deployment/rollcall-connectors"]; ok {
+		t.Error("there is a Deployment without connectors")
+	}
+	const values = "podMonitor.enabled=true,connectors.list[0].name=links,connectors.list[0].type=calendar-links"
+	objects := render(t, values)
+	deployment := objects["Deployment/rollcall-connectors"].at("spec")
+	if !selects(deployment.at("selector.matchLabels"), deployment) || !selects(objects["PodMonitor/rollcall-connectors"].at("spec.selector.matchLabels"), deployment) {
+		t.Error("the Deployment or its monitor does not select the pods")
+	}
+	if selects(objects["Service/rollcall"].at("spec.selector"), deployment) {
+		t.Error("the nodes' Service selects the connectors")
+	}
+	file := func(objects map[string]doc) string {
+		return objects["ConfigMap/rollcall-connectors"].at("data").fields()["connectors.yaml"].(string)
+	}
+	secrets := deployment.at("template.spec.containers").named("connectors").at("volumeMounts").named("secrets").text("mountPath")
+	has(t, file(objects), `connectors-server: "http://rollcall:8080"`, "connectors-key-file: "+secrets+"/key", `- {"name":"links","type":"calendar-links"}`)
+	withTLS := render(t, values+",tlsSecret=tls")
+	has(t, file(withTLS), `connectors-server: "http://presence.example.com"`)
+	if withTLS["Deployment/rollcall-connectors"].text("spec.template") == deployment.text("template") {
+		t.Error("a new configuration does not replace the pods")
+	}
+}
+
 func selects(selector, set doc) bool {
 	for label, value := range selector.fields() {
 		if set.at("template.metadata.labels").fields()[label] != value {

@@ -65,10 +65,13 @@ func TestPackagesAreInstalledUpgradedAndRemoved(t *testing.T) {
 			shell(t, tt.install, root, built(t, tt.file))
 			has(t, run(t, "chroot", root, "stat", "-c", "%U %a", "/var/lib/rollcall"), "rollcall 700")
 			unit := root + "/usr/lib/systemd/system/rollcall.service"
-			if said := shell(t, `systemd-analyze verify --root=$1 --man=no --recursive-errors=no $2 2>&1`, root, unit); strings.Contains(said, "rollcall") {
-				t.Error(said)
+			for _, unit := range []string{unit, root + "/usr/lib/systemd/system/rollcall-connectors.service"} {
+				if said := shell(t, `systemd-analyze verify --root=$1 --man=no --recursive-errors=no $2 2>&1`, root, unit); strings.Contains(said, "rollcall") {
+					t.Error(said)
+				}
+				run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unit)
 			}
-			run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unit)
+			fails(t, "lists no connector", "chroot", root, "rollcall", "connectors")
 
 			// As it comes it must not be a node for development, which gives tokens to everybody.
 			fails(t, "issuer is needed", "chroot", root, "rollcall", "config", "check")
@@ -76,8 +79,13 @@ func TestPackagesAreInstalledUpgradedAndRemoved(t *testing.T) {
 			write(t, config, regexp.MustCompile(`(?m)^#(\w)`).ReplaceAllString(read(t, config), "$1"))
 			run(t, "chroot", root, "sh", "-ec", `cd /etc/rollcall; rollcall certs --dir . secrets tls; cd tls; mv node.pem chain.pem; mv node-key.pem key.pem`)
 			write(t, root+"/etc/rollcall/page-secret", "the client's secret\n")
+			connectors := root + "/etc/rollcall/connectors.yaml"
+			write(t, connectors, regexp.MustCompile(`(?m)^#(\w|  )`).ReplaceAllString(read(t, connectors), "$1"))
 			shell(t, tt.install, root, built(t, tt.file))
 			run(t, "chroot", root, "rollcall", "config", "check")
+			fails(t, "connectors.key: no such file", "chroot", root, "rollcall", "config", "check", "/etc/rollcall/connectors.yaml")
+			write(t, root+"/etc/rollcall/connectors.key", "the key\n")
+			run(t, "chroot", root, "rollcall", "config", "check", "/etc/rollcall/connectors.yaml")
 
 			write(t, root+"/var/lib/rollcall/data/identity", "kept")
 			shell(t, tt.remove, root)

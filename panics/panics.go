@@ -17,6 +17,7 @@ type Log struct {
 	log   *slog.Logger
 	count func()
 	end   func(error)
+	part  bool // the Log was made by NewPart
 }
 
 // New returns a Log that writes to log. The function count, if not nil, is called for each panic that [Log.One]
@@ -26,6 +27,13 @@ func New(log *slog.Logger, count func(), end func(error)) *Log {
 	return &Log{log: log, count: count, end: end}
 }
 
+// NewPart is like [New] for a part of a program that is not a node, such as a connector. The function end stops only
+// that part, which the program then starts again, and count is called for every panic. The values of panics are never
+// logged, because they may contain user data.
+func NewPart(log *slog.Logger, count func(), end func(error)) *Log {
+	return &Log{log: log, count: count, end: end, part: true}
+}
+
 // One recovers and logs a panic, and the node keeps running. Defer it in code that handles a single user, request or
 // message.
 func (l *Log) One(what string) {
@@ -33,6 +41,15 @@ func (l *Log) One(what string) {
 	if r == nil {
 		return
 	}
+	if l.part {
+		l.note("one operation has failed", what, r)
+		return
+	}
+	l.note("one operation has failed, the node keeps running", what, r)
+}
+
+// note counts and logs a panic without its value.
+func (l *Log) note(effect, what string, r any) {
 	if l.count != nil {
 		l.count()
 	}
@@ -40,8 +57,7 @@ func (l *Log) One(what string) {
 	if bug, ok := r.(runtime.Error); ok {
 		reason = bug.Error()
 	}
-	l.log.Error("a panic, which is a bug: one operation has failed, the node keeps running",
-		"at", what, "reason", reason, "stack", string(debug.Stack()))
+	l.log.Error("a panic, which is a bug: "+effect, "at", what, "reason", reason, "stack", string(debug.Stack()))
 }
 
 // All recovers and logs a panic, and shuts the node down. Defer it in goroutines whose state all users of the node
@@ -49,6 +65,11 @@ func (l *Log) One(what string) {
 func (l *Log) All(what string) {
 	r := recover()
 	if r == nil {
+		return
+	}
+	if l.part && l.end != nil {
+		l.note("this part of the program is started again", what, r)
+		l.end(fmt.Errorf("a panic, which is a bug, in %s", what))
 		return
 	}
 	l.log.Error("a panic, which is a bug: the node cannot continue and shuts down, restart it",

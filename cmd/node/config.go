@@ -16,6 +16,7 @@ import (
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/internal/mangled"
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/connectorcmd"
 	"rollcall/cmd/serve"
 	"rollcall/cmd/settings"
 	"rollcall/gateway"
@@ -78,7 +79,19 @@ func (c *ConfigCheck) verify(ctx context.Context) (warned bool, err error) {
 	for _, text := range warnings {
 		fmt.Fprintln(os.Stderr, "warning:", text)
 	}
-	return len(warnings) > 0, c.Verify(ctx)
+	return len(warnings) > 0, c.withConnectors(c.Verify(ctx))
+}
+
+// withConnectors adds the mistakes in the file's connectors to those in the node's settings.
+func (c *ConfigCheck) withConnectors(ofNode error) error {
+	if info, err := os.Stat(c.ConfigFile); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read twice
+		return ofNode
+	}
+	err := connectorcmd.Check(c.ConfigFile)
+	if err != nil && ofNode != nil && strings.Contains(ofNode.Error(), err.Error()) { // both report a file that is not YAML
+		return ofNode
+	}
+	return errors.Join(ofNode, err)
 }
 
 // ConfigShow holds the flags of the config show command.

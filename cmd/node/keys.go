@@ -28,7 +28,7 @@ type Keys struct {
 type KeysCreate struct {
 	Name    string `arg:"" help:"What the key is for, such as reception-display."`
 	Inquiry `embed:""`
-	Scope   []string `required:"" placeholder:"SCOPE" help:"What the key may do: read (presence and the directory), write (anybody's presence), sources (calendars, calls, locations), changes (the feed), policy, directory (read it), scim, or the name of an application's permission."`
+	Scope   []string `required:"" placeholder:"SCOPE" help:"What the key may do: read (presence and the directory), write (anybody's presence), sources (calendars, calls, locations), changes (the feed), policy, directory (read it), scim, connector (all that rollcall connectors needs), or the name of an application's permission."`
 	Expires *string  `placeholder:"TIME" help:"When the key stops working: 90d, 2030-03-01, 'tomorrow 9:00'. Default: never."`
 }
 

@@ -15,6 +15,7 @@ import (
 	loadtest "rollcall/cmd/loadtest/cli"
 	"rollcall/cmd/manual"
 	"rollcall/cmd/node/internal/calendar"
+	"rollcall/cmd/node/internal/connectorcmd"
 	"rollcall/cmd/serve"
 )
 
@@ -48,7 +49,8 @@ type commands struct {
 	Directory Directory `cmd:"" help:"Turn on, fill and inspect a tenant's directory of people and groups."`
 	Keys      Keys      `cmd:"" help:"Create, list and revoke API keys: fixed secrets for scripts, displays and SCIM."`
 
-	Calendar calendar.Command `cmd:"" help:"Show how the events of a calendar file count for presence."`
+	Calendar   calendar.Command     `cmd:"" help:"Show how the events of a calendar file count for presence."`
+	Connectors connectorcmd.Command `cmd:"" help:"Run the connectors that read calendars and phones, or show their status."`
 
 	Config Config `cmd:"" help:"Check or show a node's settings."`
 	Reload Reload `cmd:"" help:"Make a node reload its configuration, as SIGHUP does, and list the changes that need a restart."`

@@ -64,6 +64,13 @@ func newLog(form string, w io.Writer) *nodeLog {
 	return l
 }
 
+// NewLogger returns a logger with the format of a node's, for other commands that keep running.
+func NewLogger(form string, level slog.Level, w io.Writer) *slog.Logger {
+	l := newLog(form, w)
+	l.level.Set(level)
+	return l.Logger
+}
+
 // idsAsText logs user and tenant IDs as strings. JSON would otherwise encode a tenant as an array of 16 numbers.
 func idsAsText(_ []string, a slog.Attr) slog.Attr {
 	switch id := a.Value.Any().(type) {

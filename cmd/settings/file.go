@@ -28,6 +28,14 @@ func readFile(path string, flags []*kong.Flag) (map[string]entry, error) {
 	if path == "" {
 		return nil, nil
 	}
+	text, err := readText(path)
+	if err != nil {
+		return nil, err
+	}
+	return parse(path, text, flags)
+}
+
+func readText(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("configuration file: %w", err)
@@ -40,7 +48,7 @@ func readFile(path string, flags []*kong.Flag) (map[string]entry, error) {
 	if len(text) > maxFile {
 		return nil, fmt.Errorf("%s: a configuration file has at most %d KiB", path, maxFile>>10)
 	}
-	return parse(path, text, flags)
+	return text, nil
 }
 
 func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, error) {
@@ -59,6 +67,9 @@ func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, erro
 			break
 		}
 		key, value := pair[0], resolved(pair[1])
+		if forConnectors(key.Value) {
+			continue
+		}
 		source := fmt.Sprintf("%s:%d", path, key.Line)
 		f, err := lookUp(key.Value, flags)
 		if err != nil {
@@ -136,7 +147,7 @@ func lookUp(key string, flags []*kong.Flag) (*kong.Flag, error) {
 	if name == FileFlag {
 		return nil, errors.New("config: a file cannot name another one")
 	}
-	var known []string
+	known := []string{connectorsKey}
 	for _, f := range flags {
 		if f.Name == name {
 			return f, nil

@@ -242,6 +242,24 @@ groups:
           summary: '{{ $labels.instance }} has refused its new configuration and would not start with it.'
           runbook: Run "rollcall config check", mend what it names, then "rollcall reload".
 
+      - alert: RollcallConnectorFailing
+        expr: max by (job) (rollcall_connectors{state="failing"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A connector of {{ $labels.job }} fails in all of its processes, so meetings or calls may not show.
+          runbook: Run "rollcall connectors status", which names the connector and the reason.
+
+      - alert: RollcallConnectorSilent
+        expr: max by (job) (rollcall_connectors{state=~"silent|stopped"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A connector of {{ $labels.job }} no longer reports.
+          runbook: Run "rollcall connectors status". Start the process, check its key and its log, or run "rollcall connectors forget" if the connector was retired.
+
       - alert: RollcallVersionsDiffer
         expr: count by (job) (count by (job, version) (rollcall_build_info)) > 1
         for: 60m

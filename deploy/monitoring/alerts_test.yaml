@@ -4,6 +4,10 @@ tests:
   - name: a job for each fault
     interval: 1m
     input_series:
+      - series: 'rollcall_connectors{job="ConnectorFailing",instance="n1",state="failing"}'
+        values: 1x90
+      - series: 'rollcall_connectors{job="ConnectorSilent",instance="n1",state="silent"}'
+        values: 1x90
       - series: 'up{job="NodeDown",instance="n1"}'
         values: 1 0x90
       - series: 'rollcall_build_info{job="NodeDown",instance="n1",version="1"}'
@@ -142,6 +146,12 @@ tests:
       - expr: count(ALERTS{alertname="RollcallReloadFailed",job="ReloadFailed",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallConnectorFailing",job="ConnectorFailing",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallConnectorSilent",job="ConnectorSilent",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
       - expr: count(ALERTS{alertname="RollcallVersionsDiffer",job="VersionsDiffer",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
@@ -206,6 +216,12 @@ tests:
         values: 0x90
       - series: 'rollcall_config_last_reload_successful{job="presence",instance="n1"}'
         values: 1x90
+      - series: 'rollcall_connectors{job="presence",instance="n1",state="ok"}'
+        values: 2x90
+      - series: 'rollcall_connectors{job="presence",instance="n1",state="failing"}'
+        values: 0x30 1x5 0x55
+      - series: 'rollcall_connectors{job="presence",instance="n1",state="stopped"}'
+        values: 0x30 1x1 0x59
       - series: 'rollcall_panics_total{job="presence",instance="n1"}'
         values: 0x90
       - series: 'rollcall_http_panics_total{job="presence",instance="n1"}'

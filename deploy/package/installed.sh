@@ -9,4 +9,5 @@ getent passwd rollcall >/dev/null ||
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   systemctl try-restart rollcall.service || echo "rollcall has not started again: see journalctl -u rollcall" >&2
+  systemctl try-restart rollcall-connectors.service || echo "the connectors have not started again: see journalctl -u rollcall-connectors" >&2
 fi

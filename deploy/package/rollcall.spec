@@ -26,8 +26,10 @@ mv "%{buildroot}/usr/share/zsh/vendor-completions" "%{buildroot}/usr/share/zsh/s
 %files
 %dir /etc/rollcall
 %config(noreplace) /etc/rollcall/rollcall.yaml
+%config(noreplace) /etc/rollcall/connectors.yaml
 /usr/bin/rollcall
 /usr/lib/systemd/system/rollcall.service
+/usr/lib/systemd/system/rollcall-connectors.service
 /usr/share/bash-completion/completions/rollcall
 /usr/share/fish/vendor_completions.d/rollcall.fish
 /usr/share/zsh/site-functions/_rollcall

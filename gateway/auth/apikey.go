@@ -161,6 +161,7 @@ var shortScopes = []shortScope{
 	{"policy", PolicyWrite},
 	{"directory", DirectoryRead},
 	{"scim", DirectoryWrite},
+	{"connector", SourcesWriteAll | DirectoryRead | CalendarLinksRead | ConnectorsWrite},
 }
 
 // ParseKeyScopes parses the scopes of an operator's key: short names or names of an application's permissions, in any

@@ -19,13 +19,16 @@ const (
 	PolicyWrite                            // Presence.Policy.ReadWrite.All: read and write the tenant's policy; application
 	DirectoryRead                          // Directory.Read.All: read the tenant's people and groups; delegated or application
 	DirectoryWrite                         // Directory.ReadWrite.All: change the tenant's people and groups through SCIM; application
+	CalendarLinksRead                      // Presence.CalendarLinks.Read.All: read the calendar links that people have added; application
+	ConnectorsWrite                        // Presence.Connectors.ReadWrite.All: report the status of a connector; application
 )
 
 // Consent to a delegated permission applies to every user of the tenant, so no administrative permission can be
 // delegated.
 const (
 	delegatedScopes   = PresenceRead | PresenceReadAll | PresenceReadWrite | DirectoryRead
-	applicationScopes = PresenceReadAll | PresenceReadWriteAll | SourcesWriteAll | ChangesRead | PolicyWrite | DirectoryRead | DirectoryWrite
+	applicationScopes = PresenceReadAll | PresenceReadWriteAll | SourcesWriteAll | ChangesRead | PolicyWrite | DirectoryRead | DirectoryWrite |
+		CalendarLinksRead | ConnectorsWrite
 )
 
 var scopeNames = [...]string{
@@ -38,6 +41,8 @@ var scopeNames = [...]string{
 	"Presence.Policy.ReadWrite.All",
 	"Directory.Read.All",
 	"Directory.ReadWrite.All",
+	"Presence.CalendarLinks.Read.All",
+	"Presence.Connectors.ReadWrite.All",
 }
 
 // Has reports whether s contains every permission in want.

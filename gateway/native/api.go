@@ -65,6 +65,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.mux.HandleFunc("POST /v1/changes", a.serveChanges)
 	routeMe(a.mux, f)
 	routeDirectory(a.mux, f)
+	routeConnectors(a.mux, f)
 	return a
 }
 

@@ -35,6 +35,10 @@ var routeReads = map[string][]string{
 
 	"PUT /v1/me/working-hours": {unread.Body},
 	"PUT /v1/me/plans/{id}":    {unread.Body},
+
+	"POST /v1/me/calendar-links": {unread.Body},
+	"GET /v1/calendar-links":     {"known..."},
+	"PUT /v1/connectors/{name}":  {unread.Body},
 }
 
 // reportIgnored sets a response header that lists the parts of the request that the route ignores. It rejects a

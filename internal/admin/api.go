@@ -83,6 +83,7 @@ func New(c Config) *API {
 		names: resolver{f.Verifier, c.Demo}, policies: &policies{front: f}, view: &clusterView{c.Member, f.Actors},
 	}
 	c.Registry.MustRegister(a.view)
+	observeConnectors(c.Registry, f.Actors.Connectors())
 	a.surveyor = &surveyor{view: a.view, node: f.Actors.Cluster(), panics: c.Panics}
 	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.Member.ID, name: c.Member.Profile.Name}
 	a.surveys = newSurveyServer(surveyTopics(local, a.localDiagnosis), c.Panics)
@@ -124,6 +125,7 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("POST /admin/v1/keys", withQuery(a, a.createKey))
 	mux.HandleFunc("DELETE /admin/v1/keys", withQuery(a, a.revokeKey))
 	routeDirectory(mux, a)
+	routeConnectors(mux, a)
 	store := &storeRoutes{store: a.config.Store, actors: a.actors, directories: a.front.Directory, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
 	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
 	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))

@@ -67,9 +67,13 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 	if err != nil {
 		return EraseReport{}, err
 	}
+	hadLinks, err := a.actors.Connectors().Erase(ctx, u)
+	if err != nil {
+		return EraseReport{}, err
+	}
 	e, err := a.actors.Erase(ctx, u)
 	listed, directoryErr := a.front.Directory.Erase(ctx, u)
-	e.Found, err = e.Found || hadKeys || listed, cmp.Or(err, directoryErr)
+	e.Found, err = e.Found || hadKeys || hadLinks || listed, cmp.Or(err, directoryErr)
 	report := EraseReport{User: u.MRI, Found: e.Found, Warnings: []string{}}
 	away := append(e.Silent, a.view.membersAway()...)
 	for _, id := range away {
@@ -94,8 +98,10 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 }
 
 func (l *localNode) localErased(ctx context.Context, u presence.UserID) (struct{}, error) {
-	_, err := l.actors.Keys().Erase(ctx, u) // this node may know a key that the erasing node has missed
-	return struct{}{}, errors.Join(l.actors.EndErased(ctx, u), err)
+	// This node may know a key or link that the erasing node has missed.
+	_, errKeys := l.actors.Keys().Erase(ctx, u)
+	_, errLinks := l.actors.Connectors().Erase(ctx, u)
+	return struct{}{}, errors.Join(l.actors.EndErased(ctx, u), errKeys, errLinks)
 }
 
 // stillConnected returns a warning if an erased user still has connections, which would store new data at once.

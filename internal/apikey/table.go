@@ -12,7 +12,6 @@ import (
 	"context"
 	"hash/fnv"
 	"iter"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,7 +19,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/cluster"
-	"rollcall/cluster/topology"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -28,11 +26,7 @@ import (
 	"rollcall/shard"
 )
 
-const (
-	partitions = len(messages.APIKeyAlphabet)
-	// slowMemberWait is how long a change that is safely stored waits for the members that have not confirmed it.
-	slowMemberWait = time.Second
-)
+const partitions = len(messages.APIKeyAlphabet)
 
 // Config configures Keys.
 type Config struct {
@@ -47,6 +41,7 @@ type table = replicated.Table[string, *messages.APIKey]
 // that it returns.
 type Keys struct {
 	cfg      Config
+	sync     *replicated.Sync
 	tables   [partitions]*table
 	revoked  chan struct{}
 	creating sync.Mutex // makes the check of the limits and the addition of a key one step
@@ -66,7 +61,7 @@ func Load(s *replicated.Sync, c Config) (*Keys, error) {
 		stored = split(all)
 		commit = func(key *messages.APIKey, done func(error)) { writeKey(c.Disk, key, c.Now(), done) }
 	}
-	k := &Keys{cfg: c, revoked: make(chan struct{}, 1), uses: uses{pending: map[string]int64{}, noted: make(chan struct{}, 1)}}
+	k := &Keys{cfg: c, sync: s, revoked: make(chan struct{}, 1), uses: uses{pending: map[string]int64{}, noted: make(chan struct{}, 1)}}
 	for i := range k.tables {
 		k.tables[i] = replicated.NewTable(s, replicated.Schema[string, *messages.APIKey]{
 			Key:      (*messages.APIKey).GetId,
@@ -193,56 +188,9 @@ func (k *Keys) keep(keys []*messages.APIKey, done func(error)) {
 	}
 }
 
-// push sends keys, which must fit into one message, to every other member. The channel gets one result for each of
-// them, and its capacity is their number.
-func (k *Keys) push(keys []*messages.APIKey) <-chan error {
-	others := k.others()
-	results := make(chan error, len(others))
-	for _, m := range others {
-		k.cfg.Node.AskNode(m.ID, &messages.APIKeys{Keys: keys}, replicated.RequestTimeout, func(answer any, err error) {
-			if stored, ok := answer.(*messages.APIKeysStored); ok {
-				err = stored.GetError().Err()
-			} else if err == nil {
-				err = messages.ErrInternal
-			}
-			results <- err
-		})
-	}
-	return results
-}
-
-// others returns the other members whose release supports API keys.
-func (k *Keys) others() []topology.Member {
-	return slices.DeleteFunc(slices.Clone(k.cfg.Node.Table().Members), func(m topology.Member) bool {
-		return m.ID == k.cfg.Node.ID || m.Protocol < cluster.DirectoryProtocol
-	})
-}
-
-// spread changes keys on all nodes. It succeeds when this node and one other member, if there is any, have stored them.
-// It then waits up to slowMemberWait for the remaining members, so that the caller's next request finds the change
-// at any node.
+// spread changes keys, which must fit into one message, on all nodes. It waits as [replicated.Sync.Spread] does.
 func (k *Keys) spread(ctx context.Context, keys ...*messages.APIKey) error {
-	results := k.push(keys)
-	if err := k.Put(ctx, keys...); err != nil {
-		return err
-	}
-	var enough <-chan time.Time
-	for range cap(results) {
-		select {
-		case err := <-results:
-			if err == nil && enough == nil {
-				enough = time.After(slowMemberWait)
-			}
-		case <-enough:
-			return nil
-		case <-ctx.Done():
-			return messages.ErrTimeout
-		}
-	}
-	if enough == nil && cap(results) > 0 {
-		return messages.ErrTimeout
-	}
-	return nil
+	return k.sync.Spread(ctx, cluster.DirectoryProtocol, &messages.APIKeys{Keys: keys}, func() error { return k.Put(ctx, keys...) })
 }
 
 // afterAll returns a function whose nth call calls done, with the first error of all calls.

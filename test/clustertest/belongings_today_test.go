@@ -12,7 +12,7 @@ import (
 )
 
 // This file has the belongings that no release can read: API keys, cookie keys, the directory, favourites, plans,
-// working hours and the agreement to be shown.
+// calendar links, working hours and the agreement to be shown.
 
 // planner is the person who has them.
 const planner = subscribed + 1
@@ -53,11 +53,12 @@ func rememberNew(ctx context.Context, c *cluster, n *node) (b *newBelongings, er
 		b.send(ctx, n, planner, http.MethodPut, "/v1/me/plans/audit", futurePlan()),
 		b.send(ctx, n, planner, http.MethodPut, "/v1/me/working-hours", workingHours),
 		b.send(ctx, n, planner, http.MethodPut, "/v1/me/settings", agreement),
+		b.send(ctx, n, planner, http.MethodPost, "/v1/me/calendar-links", `{"url":"https://calendar.example.com/a.ics"}`),
 		b.list(ctx, n, planner), b.makeKeys(ctx, n), b.beginLogin(ctx, n))
 	if err == nil {
 		b.said, err = b.foundNew(ctx, n)
 	}
-	for _, want := range []string{userMRI(1), "Audit", "Europe/Berlin", "agreed:true", "Lamp", "Person"} {
+	for _, want := range []string{userMRI(1), "Audit", "Europe/Berlin", "agreed:true", "Lamp", "Person", "calendar.example.com"} {
 		if err == nil && !strings.Contains(fmt.Sprint(b.said), want) {
 			err = fmt.Errorf("%q was stored, and is not in %v", want, b.said)
 		}
@@ -136,7 +137,7 @@ func (b *newBelongings) opensCookie(ctx context.Context, n *node) error {
 // foundNew returns what the planner reads at a node, by path.
 func (b *newBelongings) foundNew(ctx context.Context, n *node) (map[string]any, error) {
 	all := map[string]any{}
-	for _, path := range []string{"/v1/me/favourites", "/v1/me/plans", "/v1/me/working-hours", "/v1/me/settings", "/v1/me/keys", "/v1/people"} {
+	for _, path := range []string{"/v1/me/favourites", "/v1/me/plans", "/v1/me/working-hours", "/v1/me/settings", "/v1/me/keys", "/v1/me/calendar-links", "/v1/people"} {
 		var answer any
 		if err := b.cluster.askJSON(ctx, n.url(path), &request{token: b.person(planner)}, &answer); err != nil {
 			return nil, err

@@ -85,6 +85,20 @@ ingress:
   annotations: {}
   tlsSecret: "" # the controller's certificate for that host
 
+# The Deployment of "rollcall connectors". It exists only if list is not empty.
+connectors:
+  # The connectors, as in docs/connectors.md: [{name: links, type: calendar-links}]. Quote a text that looks like a number.
+  list: []
+  # Secret whose entry "key" holds the output of "rollcall keys create connectors --scope connector". Its other entries
+  # are the connectors' secrets, which they find in /etc/rollcall/connectors/.
+  secret: rollcall-connectors
+  server: "" # default: the chart's Service, or config.public-url if there is a tlsSecret
+  extraEnv: [] # as for the nodes
+  replicas: 1 # a second one is harmless, and doubles the requests to calendar servers and telephone systems
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 512Mi}
+
 networkPolicy:
   enabled: true
   # Who may reach the admin port, which has the metrics. Default: every pod.

@@ -29,6 +29,7 @@ var stories = []struct {
 	{"favourites", favourites},
 	{"plans and working hours", schedules},
 	{"personal key", personalKey},
+	{"calendar link", calendarLink},
 	{"SCIM", provisioning},
 	{"policy", policy},
 	{"Graph's directory", graphDirectory},
@@ -243,6 +244,21 @@ func personalKey(c *client) {
 	c.find(id, c.call(200, "user", "GET", "/v1/me/keys", ""))
 	c.call(204, "user", "DELETE", "/v1/me/keys/"+id, "")
 	c.call(401, "", "GET", "/v1/presence?user="+c.guid, "", "Authorization", bearer)
+}
+
+func calendarLink(c *client) {
+	name := strings.ToLower(rand.Text())
+	bearer := "Bearer " + c.field("secret", c.operate("POST", "/admin/v1/keys?scope=connector&name="+name))
+	id := c.field("id", c.call(200, "user", "POST", "/v1/me/calendar-links", `{"url":"https://calendar.example.com/`+name+`"}`))
+	c.find(id, c.call(200, "user", "GET", "/v1/me/calendar-links", ""))
+	c.find(name, c.call(200, "", "GET", "/v1/calendar-links", "", "Authorization", bearer))
+	report := `{"process":"a","subject":"calendar","problemsTag":"1"`
+	problems := `,"problems":[{"user":"` + c.guid + `","link":"` + id + `","text":"401"}]`
+	c.call(200, "", "PUT", "/v1/connectors/"+name, report+problems+"}", "Authorization", bearer)
+	c.find(`"needProblems":false`, c.call(200, "", "PUT", "/v1/connectors/"+name, report+"}", "Authorization", bearer))
+	c.find(id, c.call(200, "user", "GET", "/v1/me/connectors", ""))
+	c.call(204, "user", "DELETE", "/v1/me/calendar-links/"+id, "")
+	c.find(`"links":\[\]`, c.call(200, "user", "GET", "/v1/me/calendar-links", ""))
 }
 
 // provisioning sends each request to the next node, which must already know the result of the one before.

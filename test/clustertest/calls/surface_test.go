@@ -91,6 +91,12 @@ func init() {
 	} {
 		unsent[name] = "a group needs a directory: TestClusterHidden watches one while nodes fail"
 	}
+	for _, name := range []string{
+		"GET /v1/me/calendar-links", "POST /v1/me/calendar-links", "DELETE /v1/me/calendar-links/{id}", "GET /v1/me/connectors",
+		"GET /v1/calendar-links", "PUT /v1/connectors/{name}", "GET /admin/v1/connectors", "DELETE /admin/v1/connectors",
+	} {
+		unsent[name] = "it needs a connector's key: the tests of cmd/node send it to several nodes"
+	}
 	for _, name := range []string{"GET /v1/time", "time", "sentAt", "rollcall.v1.ClientFrame.sent_at"} {
 		unsent[name] = "a plan is made without a clock: the SDKs date their writes in TestClusterOrder"
 	}

@@ -96,7 +96,7 @@ func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
 func TestEveryQueryParameterIsDescribed(t *testing.T) {
 	norace.Only(t)
 	c := newClient(t, t.TempDir())
-	source := readSource(t, "internal/admin/api.go", "internal/admin/directory.go", "gateway/native/ignored.go")
+	source := readSource(t, "internal/admin/api.go", "internal/admin/directory.go", "internal/admin/connectors.go", "gateway/native/ignored.go")
 	for pattern, operation := range c.api.operations() {
 		declared := strings.Join(submatches(`"`+regexp.QuoteMeta(pattern)+`"(.*)`, source), " ")
 		read := submatches(`"(\w+)\.*"`, declared)
@@ -125,7 +125,7 @@ func TestEveryNativeFieldIsDescribed(t *testing.T) {
 			described[name] = true
 		}
 	}
-	for _, name := range submatches(`json:"(\w+)`, readSource(t, "gateway/native/*.go", "gateway/front/*.go", "internal/admin/policy.go", "messages/item.go")) {
+	for _, name := range submatches(`json:"(\w+)`, readSource(t, "gateway/native/*.go", "gateway/front/*.go", "internal/admin/policy.go", "messages/item.go", "messages/connector.go")) {
 		if !described[name] {
 			t.Errorf("the field %s is not described in gateway/internal/apispec/src", name)
 		}

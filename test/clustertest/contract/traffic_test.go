@@ -263,12 +263,29 @@ func operatorRoutes(c *client) {
 	} {
 		c.call(200, "operator", request, "")
 	}
+	connectorRoutes(c)
 	if sync := c.call(200, "operator", "POST /admin/v1/directory/sync?dryRun=false&removeMissing=false", ""); fmt.Sprint(sync["people"]) != "1" {
 		c.t.Errorf("got %v, want the one person of the LDAP server", sync)
 	}
 	for _, token := range []string{c.token("bob"), "no token"} {
 		c.call(200, "operator", "POST /admin/v1/token", `{"token":"`+token+`"}`)
 	}
+}
+
+func connectorRoutes(c *client) {
+	bearer := "Bearer " + c.call(200, "operator", "POST /admin/v1/keys?name=connectors&scope=connector", "")["secret"].(string)
+	id := c.call(200, "alice", "POST /v1/me/calendar-links", `{"url":"webcal://calendar.example.com/a.ics"}`)["id"].(string)
+	c.call(200, "alice", "GET /v1/me/calendar-links", "")
+	c.call(200, "", "GET /v1/calendar-links?known=0", "", "Authorization", bearer)
+	const since = `"2026-03-01T09:10:00Z"`
+	c.call(200, "", "PUT /v1/connectors/links", `{"process":"a","started":`+since+`,"type":"calendar-links","subject":"calendar","links":true,"people":12,
+		"failure":"down","failingSince":`+since+`,"problemsTag":"1","problems":[{"people":11,"text":"503","since":`+since+`},
+		{"user":"`+alice+`","link":"`+id+`","text":"skipped","partial":true,"since":`+since+`}]}`, "Authorization", bearer)
+	c.call(200, "alice", "GET /v1/me/connectors", "")
+	c.call(200, "operator", "GET /admin/v1/connectors", "")
+	c.call(200, "", "PUT /v1/connectors/links", `{"process":"a","subject":"calendar","stopped":true}`, "Authorization", bearer)
+	c.call(200, "operator", "DELETE /admin/v1/connectors?name=links", "")
+	c.call(204, "alice", "DELETE /v1/me/calendar-links/"+id, "")
 }
 
 // secondMember lets another node join and leave.

@@ -9,6 +9,7 @@ import { Switch } from '../ui/Controls.js';
 import { Dialog } from '../ui/Dialog.js';
 import { trouble } from '../ui/Notices.js';
 import { useViewer } from '../viewer.js';
+import { Calendars } from './Calendars.js';
 import { Keys } from './Keys.js';
 import { Hours } from './Hours.js';
 
@@ -16,6 +17,7 @@ export function Settings({ onClose }: { onClose(): void }) {
   return (
     <Dialog id="settings" title={t('settings')} onClose={onClose}>
       <Hours />
+      <Calendars />
       <Privacy />
       <Blocked />
       <ThisBrowser />

@@ -26,3 +26,13 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "rollcall.serviceAccount" -}}
 {{ .Values.serviceAccount.name | default (ternary (include "rollcall.name" .) "default" .Values.serviceAccount.create) }}
 {{- end }}
+
+{{/* The connectors' pods have another name, so that the nodes' Services and budget do not select them. */}}
+{{- define "rollcall.connectorSelector" -}}
+app.kubernetes.io/name: rollcall-connectors
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "rollcall.connectorLabels" -}}
+{{ merge (include "rollcall.connectorSelector" . | fromYaml) (include "rollcall.labels" . | fromYaml) | toYaml }}
+{{- end }}

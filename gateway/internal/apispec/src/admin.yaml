@@ -218,6 +218,21 @@ paths:
       responses:
         "200": {description: The result., content: {application/json: {schema: {$ref: "#/components/schemas/SyncReport"}}}}
         default: *error
+  /admin/v1/connectors:
+    get:
+      operationId: listConnectors
+      summary: Get the state and the problems of each connector.
+      <<: *admin
+      parameters: [*tenant]
+      responses: &connectors
+        "200": {description: The connectors., content: {application/json: {schema: {$ref: "#/components/schemas/ConnectorsReport"}}}}
+        default: *error
+    delete:
+      operationId: forgetConnector
+      summary: Remove a connector that no longer runs from the status.
+      <<: *admin
+      parameters: [{name: name, in: query, required: true, schema: *string}, *tenant]
+      responses: *connectors
   /admin/v1/keys:
     get:
       operationId: listKeys
@@ -238,7 +253,7 @@ paths:
       <<: *admin
       parameters:
         - {name: name, in: query, required: true, schema: *string}
-        - {name: scope, in: query, required: true, description: "Separated by commas: read, write, sources, changes, policy, directory, scim, or names of an application's permissions.", schema: *string}
+        - {name: scope, in: query, required: true, description: "Separated by commas: read, write, sources, changes, policy, directory, scim, connector, or names of an application's permissions.", schema: *string}
         - {name: expires, in: query, description: The time at which the key stops working. The default is never., schema: *string}
         - *tenant
       responses: &keyChanged

@@ -17,6 +17,7 @@ tags:
   - {name: streams, description: Connections that receive changes.}
   - {name: me, description: The caller's own blocks and settings.}
   - {name: directory, description: The people and groups of the caller's tenant.}
+  - {name: connectors, description: For the programs that publish presence from calendars and phones.}
   - {name: tenant, description: For an application that administers its tenant.}
   - {name: node, description: Routes that need no token.}
   - {name: admin, description: For operators. These routes are on the admin listener.}

@@ -1,0 +1,149 @@
+package connectorstore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// The limits of reports.
+const (
+	MaxReportBytes   = 512 << 10
+	MaxProcesses     = 200  // pairs of connector and process in one tenant that have reported within problemsLifetime
+	MaxKeptProcesses = 5000 // the same within reportLifetime
+	maxLabel         = 100  // bytes in the name of a process or type, in a tag, and in the id of a link
+)
+
+const (
+	// SilentAfter is the time without a report after which a process counts as silent: three missed heartbeats.
+	SilentAfter = 3*messages.ConnectorHeartbeat + 5*time.Second
+	// reportLifetime is how long a connector that no longer reports is shown.
+	reportLifetime = 7 * 24 * time.Hour
+	// problemsLifetime is how long a list of problems is kept. A process is asked to send it again after half that time.
+	problemsLifetime = 20 * time.Minute
+)
+
+// problemList is the value of the row that holds the problems of one process.
+type problemList struct {
+	Tag    string                                     `json:"tag"`
+	ByUser map[string][]messages.ConnectorProblemJSON `json:"byUser"` // the key "" has the problems of several people
+}
+
+func processKey(kind byte, tenant presence.TenantID, name, process string) []byte {
+	return slices.Concat([]byte{kind}, tenant[:], []byte(name+"/"+process))
+}
+
+// connectorName returns the name of the connector in a report's row.
+func (r *row) connectorName() string {
+	name, _, _ := strings.Cut(string(r.Key[tenantEnd:]), "/")
+	return name
+}
+
+// Report records a process's report about a connector, on all nodes. The users in the problems must be MRIs. Report
+// returns true if the report has left out its problems and the cluster lacks them.
+func (s *Store) Report(ctx context.Context, tenant presence.TenantID, name string, r messages.ConnectorReportJSON) (needProblems bool, err error) {
+	if err := checkReport(name, &r); err != nil {
+		return false, err
+	}
+	report, problems, err := s.putReport(tenant, name, r)
+	if err == nil && problems != nil {
+		err = s.spread(ctx, problems)
+	}
+	if err == nil {
+		err = s.spread(ctx, report)
+	}
+	held := s.tables[problemsTable].Rows()[string(processKey(kindProblems, tenant, name, r.Process))]
+	current := held != nil && held.problems != nil && held.problems.Tag == r.ProblemsTag && s.cfg.Now().Sub(held.written()) < problemsLifetime/2
+	return r.ProblemsTag != "" && !current, err
+}
+
+// putReport makes a report visible on this node. problems is nil if the report has none.
+func (s *Store) putReport(tenant presence.TenantID, name string, r messages.ConnectorReportJSON) (report, problems *row, err error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	key := processKey(kindReport, tenant, name, r.Process)
+	if err := s.checkRoom(tenant, string(key)); err != nil {
+		return nil, nil, err
+	}
+	if len(r.Problems) > 0 {
+		list := problemList{Tag: r.ProblemsTag, ByUser: map[string][]messages.ConnectorProblemJSON{}}
+		for _, p := range r.Problems {
+			user := p.User
+			p.User = ""
+			list.ByUser[user] = append(list.ByUser[user], p)
+		}
+		if problems, err = s.put(processKey(kindProblems, tenant, name, r.Process), list); err != nil {
+			return nil, nil, err
+		}
+	}
+	r.Problems = nil
+	report, err = s.put(key, r)
+	return report, problems, err
+}
+
+func (s *Store) checkRoom(tenant presence.TenantID, key string) error {
+	now, recent, kept := s.cfg.Now(), 0, 0
+	for other, r := range s.tables[reportsTable].Rows() {
+		if other == key || r.tenant() != tenant {
+			continue
+		}
+		if kept++; now.Sub(r.written()) < problemsLifetime {
+			recent++
+		}
+	}
+	if recent >= MaxProcesses || kept >= MaxKeptProcesses {
+		return messages.ErrBadRequest.With(fmt.Sprintf(
+			"too many processes report: a tenant may have %d within 20 minutes and %d within a week, counted for each connector", MaxProcesses, MaxKeptProcesses))
+	}
+	return nil
+}
+
+func checkReport(name string, r *messages.ConnectorReportJSON) error {
+	if err := messages.CheckConnectorName(name); err != nil {
+		return messages.ErrBadRequest.With("name: " + err.Error())
+	}
+	switch {
+	case r.Process == "":
+		return messages.ErrBadRequest.With("process: want a name for the process that reports")
+	case r.Subject != messages.SubjectCalendar && r.Subject != messages.SubjectPhone:
+		return messages.ErrBadRequest.With("subject: want calendar or phone")
+	case len(r.Problems) > messages.MaxConnectorProblems:
+		return messages.ErrBadRequest.With(fmt.Sprintf("problems: want at most %d", messages.MaxConnectorProblems))
+	case len(r.Problems) > 0 && r.ProblemsTag == "":
+		return messages.ErrBadRequest.With("problemsTag: want a text that changes whenever the problems do")
+	}
+	err := cmp.Or(checkText("process", r.Process, maxLabel), checkText("type", r.Type, maxLabel),
+		checkText("problemsTag", r.ProblemsTag, maxLabel), checkText("failure", r.Failure, messages.MaxConnectorText))
+	for _, p := range r.Problems {
+		err = cmp.Or(err, checkText("problems.text", p.Text, messages.MaxConnectorText), checkText("problems.link", p.Link, maxLabel))
+	}
+	return err
+}
+
+func checkText(field, text string, most int) error {
+	if len(text) > most || strings.ContainsFunc(text, unicode.IsControl) {
+		return messages.ErrBadRequest.With(fmt.Sprintf("%s: want at most %d bytes, without control characters", field, most))
+	}
+	return nil
+}
+
+// Forget removes all reports about a connector, on all nodes. It returns an error if a process still runs the connector.
+func (s *Store) Forget(ctx context.Context, tenant presence.TenantID, name string) error {
+	for _, c := range s.connectors(tenant) {
+		if c.name != name {
+			continue
+		}
+		if len(c.running) > 0 {
+			return messages.ErrBadRequest.With(fmt.Sprintf("the process %s still runs %s: stop it first", c.running[0].report.Process, name))
+		}
+		return s.remove(ctx, c.all...)
+	}
+	return messages.ErrBadRequest.With(fmt.Sprintf("there is no connector %.64q: see rollcall connectors status", name))
+}
