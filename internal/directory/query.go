@@ -145,7 +145,9 @@ func (s *Snapshot) People(q Query) (Page[Person], error) {
 	if q.Group == "" {
 		s.walkNames(pivot, func(run []named) bool {
 			for i := range run {
-				if n := &run[i]; text.mayMatch(&n.bits) && !unwanted(n.source, n.inactive) && !visit(n.entry) {
+				n := &run[i]
+				candidate := text.mayMatch(&n.bits) || text.spelled != nil && text.spelled.mayMatch(&n.bits)
+				if candidate && !unwanted(n.source, n.inactive) && !visit(n.entry) {
 					return false
 				}
 			}

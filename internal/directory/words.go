@@ -141,9 +141,9 @@ func signatureOf(words string) (s signature) {
 
 // pattern is a parsed search text. The zero value matches everything.
 type pattern struct {
-	prefixes []string  // each begins with a space
-	spelled  []string  // the prefixes with digraphs, so that "müller" finds Mueller; nil if they are the same
-	bits     signature // the bits that every match has, in either spelling
+	prefixes []string // each begins with a space
+	bits     signature
+	spelled  *pattern // the same search with digraphs, so that "müller" finds Mueller; nil if that is no different
 }
 
 // maxPrefixes is the maximum number of distinct words in a search.
@@ -158,10 +158,8 @@ func parsePattern(text string) (p pattern, err error) {
 	}
 	p.bits = signatureOf(strings.Join(p.prefixes, ""))
 	if spelled, ok := spelledOut(text); ok {
-		p.spelled = prefixesOf(spelled)
-		for i, bits := range signatureOf(strings.Join(p.spelled, "")) {
-			p.bits[i] &= bits
-		}
+		prefixes := prefixesOf(spelled)
+		p.spelled = &pattern{prefixes: prefixes, bits: signatureOf(strings.Join(prefixes, ""))}
 	}
 	return p, nil
 }
@@ -189,12 +187,13 @@ func Matcher(search string) func(text string) bool {
 	}
 }
 
+// mayMatch tests only p's own spelling, so that it stays small enough to be inlined into the scan of all people.
 func (p *pattern) mayMatch(s *signature) bool {
 	return p.bits[0]&^s[0]|p.bits[1]&^s[1]|p.bits[2]&^s[2]|p.bits[3]&^s[3] == 0
 }
 
 func (p *pattern) matches(words string) bool {
-	return containsAll(words, p.prefixes) || p.spelled != nil && containsAll(words, p.spelled)
+	return containsAll(words, p.prefixes) || p.spelled != nil && containsAll(words, p.spelled.prefixes)
 }
 
 func containsAll(words string, prefixes []string) bool {
