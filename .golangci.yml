@@ -64,7 +64,7 @@ linters:
             rollcall/internal/rawsocket, rollcall/internal/recent, rollcall/internal/spelling, rollcall/persistence]
         # Connectors and the agent reach a node only through the public API and the Go SDK.
         connectors:
-          files: ["${base-path}/internal/{connectors,agent}/**", "!${base-path}/internal/connectors/sip/siptest/**", "!$test"]
+          files: ["${base-path}/internal/{connectors,agent}/**", "!${base-path}/internal/connectors/sip/siptest/**", "!${base-path}/internal/agent/desktoptest/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/client, rollcall/limit, rollcall/saved, rollcall/presence, rollcall/messages, rollcall/panics,
@@ -128,7 +128,7 @@ linters:
             - {pkg: rollcall/test, desc: imports only point down}
         # The rules and the basics do no I/O and take no locks. forbidigo keeps them from reading the clock.
         pure:
-          files: ["${base-path}/{limit,shard,saved,presence,trouter,replication/protocol,internal/tally,internal/connectors/sip/dialoginfo,internal/connectors/sip/subscriber}/**", "!$test"]
+          files: ["${base-path}/{limit,shard,saved,presence,trouter,replication/protocol,internal/agent/rules,internal/tally,internal/connectors/sip/dialoginfo,internal/connectors/sip/subscriber}/**", "!$test"]
           list-mode: lax
           allow: [net/netip, net/url]
           deny: [{pkg: net}, {pkg: os}, {pkg: sync}, {pkg: syscall}]
@@ -169,6 +169,9 @@ linters:
         oidc:
           files: [$all, "!${base-path}/internal/signin/**", "!$test"]
           deny: [{pkg: github.com/coreos/go-oidc}]
+        desktop:
+          files: [$all, "!${base-path}/internal/agent/{sense,desktoptest}/**", "!$test"]
+          deny: [{pkg: github.com/godbus}, {pkg: github.com/jezek/xgb}, {pkg: github.com/jfreymuth/pulse}, {pkg: github.com/ebitengine/purego}]
         ldap:
           files: [$all, "!${base-path}/internal/ldapsync/**", "!$test"]
           deny: [{pkg: github.com/go-ldap}]

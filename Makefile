@@ -26,6 +26,8 @@ RACE := -race '-gcflags=all=$(LIBRARY)' \
 COMPILE_ENV := GOGC=$(or $(GOGC),300)
 # All targets, clones and CI share one build cache, without paths and without the tables that only a debugger needs.
 export GOFLAGS := $(sort -trimpath -gcflags=all=-dwarf=false $(GOFLAGS))
+# Without these programs the desktop agent's tests and benchmarks are skipped, or fail in CI.
+NEED_DESKTOP := tools/need dbus-daemon Xvfb=xvfb pulseaudio parec=pulseaudio-utils gio=libglib2.0-bin || true
 export PLAYWRIGHT_SKIP_BROWSER_DOWNLOAD := 1
 
 .PHONY: help
@@ -66,6 +68,7 @@ test: build bin/slapd bin/kamailio tools/oidc/node_modules/.package-lock.json ##
 .PHONY: test-go
 test-go: bin/dex bin/slapd bin/kamailio radicale ## the Go tests alone
 	@[ "$$(id -u)" -ne 0 ] || tools/need mkfs.ext4=e2fsprogs mount || true # for the tests that mount disks
+	@$(NEED_DESKTOP)
 	@tools/need curl jq || true # without them the test of the recipes is skipped, or fails in CI
 	@$(RACE_ENV) GORACE=atexit_sleep_ms=0 $(STEP) test-go \
 		go test $(RACE) $(TESTFLAGS) -shuffle=on -timeout 20m $(VIRTUAL_TIME) $(REAL_TIME) ./...
@@ -169,7 +172,7 @@ check: modules fmt-check build check-rest test ## everything that must hold befo
 # check-rest is the part of check that make test does not cover. CI runs the two at the same time.
 .PHONY: check-rest compile-race
 check-rest:
-	@tools/beside lint "cluster-test-short upgrade-test deploy-test demo-check api-check generate-check page-check bench"
+	@tools/beside lint "cluster-test-short upgrade-test deploy-test demo-check api-check generate-check page-check cross-check bench"
 
 compile-race:
 	@$(RACE_ENV) $(COMPILE_ENV) $(STEP) compile-race go list $(RACE) -export -test -f '{{""}}' ./...
@@ -197,8 +200,14 @@ api-check: ## fail when a Go program written against the last release would no l
 	@cd tools && ./step "tests of apicheck" go test -vet=off ./apicheck
 	@cd tools && ./step api-check go run ./apicheck ../bin/cb9ce71 ..
 
+.PHONY: cross-check
+cross-check: ## compile the desktop agent's code for Windows and macOS
+	@for os in windows darwin; do \
+		CGO_ENABLED=0 GOOS=$$os $(COMPILE_ENV) $(STEP) "cross-check $$os" go build ./internal/agent/sense ./internal/agent/autostart; done
+
 .PHONY: bench
-bench: bin/kamailio ## every benchmark once
+bench: build bin/kamailio ## every benchmark once
+	@$(NEED_DESKTOP)
 	@$(STEP) bench tools/bench
 
 .PHONY: figures

@@ -129,7 +129,7 @@ func (c *Client) add(k *call) error {
 	k.done = make(chan answer, 1)
 	c.queue.calls = append(c.queue.calls, k)
 	if k.tellsDevice() && !k.link {
-		c.used = time.Now()
+		c.used = time.Now().Add(-time.Duration(k.frame.GetPublish().GetIdleMs()) * time.Millisecond)
 	}
 	nudge(c.wake)
 	return nil

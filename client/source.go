@@ -18,12 +18,13 @@ type Source interface {
 }
 
 // Device is the state of this client's device. It lasts while the client is connected, and is republished automatically
-// after a long disconnection. Publishing it counts as activity, like [Client.Active].
+// after a long disconnection. Publishing it counts as activity, like [Client.Active], unless Idle is set.
 //
 // Activity may be omitted if it has the same name as the availability. That also applies to [App] and [Preferred].
 type Device struct {
 	Availability presence.Availability
 	Activity     presence.Activity
+	Idle         time.Duration // time since the user's last input; Available fades that much sooner
 }
 
 // App is a state that an application sets for a user. It expires after Duration unless it is published again with the
@@ -98,9 +99,11 @@ type For struct {
 }
 
 func (s Device) frame() *messages.SourcePublish {
-	return &messages.SourcePublish{
-		Source: "client", Availability: availability(s.Availability), Activity: activity(s.Activity),
+	f := &messages.SourcePublish{Source: "client", Availability: availability(s.Availability), Activity: activity(s.Activity)}
+	if s.Idle > 0 {
+		f.IdleMs = new(s.Idle.Milliseconds())
 	}
+	return f
 }
 
 func (s App) frame() *messages.SourcePublish {

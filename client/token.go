@@ -39,7 +39,7 @@ var jwtForm = regexp.MustCompile(`^[\w-]+\.[\w-]+\.[\w-]*$`)
 
 // explainToken adds the likely cause to an error about an invalid token. The node does not reveal the cause to callers.
 func explainToken(err error, token string) error {
-	if !errors.Is(err, errTokenInvalid) {
+	if !errors.Is(err, errTokenInvalid) || strings.HasPrefix(token, messages.APIKeyPrefix) {
 		return err
 	}
 	var claims struct{ Iss, Aud any }

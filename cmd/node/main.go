@@ -14,6 +14,7 @@ import (
 	"rollcall/cmd/internal/flagtypes"
 	loadtest "rollcall/cmd/loadtest/cli"
 	"rollcall/cmd/manual"
+	"rollcall/cmd/node/internal/agentcmd"
 	"rollcall/cmd/node/internal/calendar"
 	"rollcall/cmd/node/internal/connectorcmd"
 	"rollcall/cmd/serve"
@@ -31,6 +32,8 @@ type commands struct {
 
 	Publish Publish `cmd:"" help:"Publish a user's state or note."`
 	Watch   Watch   `cmd:"" help:"Watch users in a live table, or as lines if the output is not a terminal."`
+
+	Agent agentcmd.Command `cmd:"" help:"Set your presence from this computer: active, idle, locked, asleep and, if you opt in, in a call."`
 
 	Ready   Ready   `cmd:"" help:"Check that a node is ready; if not, print the reason and fail."`
 	Members Members `cmd:"" help:"Show the members of a cluster, as one of them sees it."`

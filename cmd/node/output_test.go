@@ -241,8 +241,8 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	// These commands produce a running node, a file, a token or a script, so they have no --json.
 	without := []string{"serve", "token", "config", "backup", "diagnose", "certs", "loadtest", "completion", "man"}
 	for _, command := range kong.Must(&commands{}).Model.Children {
-		if command.Name == "keys" || command.Name == "connectors" || command.Name == "directory" {
-			continue // their subcommands have the flag, and are run above
+		if command.Name == "agent" || command.Name == "keys" || command.Name == "connectors" || command.Name == "directory" {
+			continue // their subcommands have the flag, and are run above or in their own tests
 		}
 		if command.Name == "calendar" {
 			continue // its subcommand has the flag, and is tested in its own package

@@ -18,9 +18,9 @@ issuer: http://%[1]s/dex
 web: {http: "%[1]s"}
 storage: {type: memory}
 logger: {level: warn}
-oauth2: {passwordConnector: local}
+oauth2: {passwordConnector: local, skipApprovalScreen: true}
 enablePasswordDB: true
-staticClients: [{id: rollcall, name: Rollcall, secret: secret}]
+staticClients: [{id: rollcall, name: Rollcall, secret: secret}, {id: agent, name: Agent, public: true}]
 staticPasswords:
   - {email: alice@example.com, userID: "1", username: alice, groups: ["Alice's team"], hash: "%[2]s"}
   - {email: bob@example.com, userID: "2", username: bob, hash: "%[2]s"}

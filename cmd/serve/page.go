@@ -26,6 +26,7 @@ type PageFlags struct {
 	PageIssuer           string   `name:"page-issuer" placeholder:"URL" help:"The --issuer at which people sign in, if there are several."`
 	PageScope            []string `name:"page-scope" sep:"none" placeholder:"SCOPE" help:"Scope to ask for besides openid, profile, email and offline_access. Repeatable."`
 	PageParameter        []string `name:"page-parameter" sep:"none" placeholder:"NAME=VALUE" help:"Further parameter of the authorization request, such as audience=api://rollcall. Repeatable."`
+	AgentClientID        string   `name:"agent-client-id" placeholder:"ID" help:"Client id with which desktop agents sign in: a public client at the page's issuer that may use the device flow."`
 }
 
 func (s *Flags) checkPage() error {
@@ -60,6 +61,7 @@ func withOrigin(origins []string, page string) []string {
 // signIn returns the configuration of the sign-in for a node with the public URL base, with all errors joined.
 func (s *Flags) signIn(base string) (*signin.Config, error) {
 	c := &signin.Config{ClientID: s.PageClientID, Scopes: strings.Fields(strings.Join(parse.List(s.PageScope...), " "))}
+	c.AgentClientID = strings.TrimSpace(s.AgentClientID)
 	var errURL, errIssuer, errParameters, errClient, errSecret error
 	c.URL, errURL = s.pageURL(base)
 	c.Issuer, errIssuer = s.pageIssuer()
@@ -141,6 +143,8 @@ func readClientSecret(path string) (string, error) {
 // pageWarnings warns of a client that has no effect.
 func (s *Flags) pageWarnings() []string {
 	switch {
+	case s.AgentClientID != "" && !s.Page:
+		return []string{"--agent-client-id has no effect, because the page is off: set --page"}
 	case s.PageClientID == "":
 	case len(s.Issuer) == 0:
 		return []string{"--page-client-id has no effect in development mode, where the page offers the demo users"}

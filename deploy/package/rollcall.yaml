@@ -21,6 +21,8 @@ listen: 0.0.0.0:8443
 #page-url: https://presence.example.com
 #page-client-id: rollcall
 #page-client-secret-file: /etc/rollcall/page-secret
+# For desktop agents: a public client at the same provider that may use the device flow.
+#agent-client-id: rollcall-agent
 
 # For a cluster: this machine's address, the addresses of all nodes, and this node's files from "rollcall certs".
 #gossip-listen: 10.0.0.1:7946

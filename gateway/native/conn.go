@@ -65,6 +65,10 @@ func (s *stream) Welcome(a actors.Attached) {
 
 // SendBatch implements actors.Conn.
 func (s *stream) SendBatch(seq uint64, updates []*actors.Update) {
+	if s.ownOnly && len(updates) > 0 { // the list was made with a sign-in, on an earlier connection or over HTTP
+		s.ws.Close(messages.CloseForbidden, "the endpoint has a watch list, which a personal key may not read")
+		return
+	}
 	s.meter.Add(usage.Deliveries, len(updates))
 	s.queue(func(b []byte) []byte { return s.codec.batch(b, seq, s.key.User.Tenant, updates) })
 }

@@ -47,6 +47,7 @@ type stream struct {
 
 	key      actors.EndpointKey // set before the connection is attached to the endpoint
 	device   presence.Device
+	ownOnly  bool // the hello had a personal key, so the connection may publish but gets nobody's presence
 	names    userNames
 	lease    lease
 	welcomed atomic.Bool
@@ -183,6 +184,9 @@ func (s *stream) handle(f *frame) error {
 	case typeUnwatch:
 		return s.watch(&frame{ID: f.ID, Remove: f.Users}, w)
 	case typeWatchGroup:
+		if s.ownOnly {
+			return errOwnOnly
+		}
 		return s.watchGroup(f)
 	case typeUnwatchGroup:
 		return s.unwatchGroup(f)
@@ -251,6 +255,9 @@ func (s *stream) publishFor(user presence.UserID, id uint64, w order.Write, p ac
 }
 
 func (s *stream) watch(f *frame, w order.Write) error {
+	if s.ownOnly && len(f.Add) > 0 {
+		return errOwnOnly
+	}
 	c, err := s.api.watchChange(s.lease.identity(), f.Add, f.Remove, f.Replace)
 	if err != nil {
 		return err
@@ -342,15 +349,27 @@ func (s *stream) attach(f *frame) error {
 	return nil
 }
 
-// identify verifies the token of a hello. The token must be allowed to read other users, because the endpoint may still
-// have a watch list from an earlier connection.
+// identify verifies the token of a hello.
 func (s *stream) identify(ctx context.Context, raw string) (*auth.Identity, error) {
 	id, err := s.verify(ctx, raw)
 	if err != nil {
 		return nil, err
 	}
 	s.meter.Identify(id)
-	return id, readsOthers(id)
+	s.ownOnly = id.IsPersonalKey()
+	return id, s.permits(id)
+}
+
+var errOwnOnly = messages.ErrForbidden.With("a connection that was opened with a personal key cannot watch: that needs a sign-in")
+
+// permits returns an error unless the token may be used on this connection. It must be allowed to read other users,
+// because the endpoint may still have a watch list from an earlier connection. A connection that was opened with a
+// personal key gets no updates, and needs the right to publish instead.
+func (s *stream) permits(id *auth.Identity) error {
+	if s.ownOnly {
+		return front.Require(id, auth.PresenceReadWrite)
+	}
+	return readsOthers(id)
 }
 
 func (s *stream) verify(ctx context.Context, raw string) (*auth.Identity, error) {
@@ -381,7 +400,7 @@ func (s *stream) refresh(f *frame) error {
 	if front.EndpointOwner(id) != s.key.User {
 		return messages.ErrForbidden.With("the token is another user's") // the Go SDK matches this text
 	}
-	if err := readsOthers(id); err != nil {
+	if err := s.permits(id); err != nil {
 		return s.refuse(f.ID, err)
 	}
 	if err := front.MayReadDirectory(id); err != nil && s.groups != nil {

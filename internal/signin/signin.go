@@ -1,6 +1,6 @@
 // Package signin signs the page's users in with OpenID Connect, and hands the page their tokens.
 //
-//	GET  /session/config     tells the page how to sign in
+//	GET  /session/config     tells the page and the desktop agent how to sign in
 //	GET  /session/sign-in    sends the browser to the identity provider: code flow with PKCE, state and nonce
 //	GET  /session/callback   exchanges the code, and sets the session's cookie
 //	POST /session/token      returns a token for the page, renewed if necessary
@@ -36,6 +36,8 @@ type Config struct {
 	Secret     func() (string, error)
 	Scopes     []string   // requested in addition to those of OpenID Connect
 	Parameters url.Values // added to the authorization request
+	// AgentClientID is the public client with which desktop agents sign in at Issuer. It may be empty.
+	AgentClientID string
 }
 
 // RedirectURI returns the address that must be registered at the provider.
@@ -91,7 +93,7 @@ func New(c Config, f *front.Front) *Service {
 		},
 	}
 	s.renewer = newRenewer(f.Actors.Cluster(), f.Panics, s.use)
-	s.mux.Handle("GET /session/config", pageConfig{URL: c.URL, Accounts: []account{}})
+	s.mux.Handle("GET /session/config", pageConfig{URL: c.URL, Accounts: []account{}, Agent: c.agent()})
 	s.mux.HandleFunc("GET /session/sign-in", s.signIn)
 	s.mux.HandleFunc("GET /session/callback", s.callback)
 	s.mux.HandleFunc("POST /session/token", ownPageOnly(s.token))
@@ -164,6 +166,24 @@ type pageConfig struct {
 	Development bool      `json:"development"`
 	URL         string    `json:"url,omitempty"`
 	Accounts    []account `json:"accounts"`
+
+	Agent *agentConfig `json:"agent,omitempty"`
+}
+
+// agentConfig tells a desktop agent how to sign in by the device flow.
+type agentConfig struct {
+	Issuer     string     `json:"issuer"`
+	ClientID   string     `json:"clientId"`
+	Scopes     []string   `json:"scopes,omitempty"`
+	Parameters url.Values `json:"parameters,omitempty"`
+}
+
+// agent returns nil if the operator has registered no client for desktop agents.
+func (c *Config) agent() *agentConfig {
+	if c.AgentClientID == "" {
+		return nil
+	}
+	return &agentConfig{Issuer: c.Issuer, ClientID: c.AgentClientID, Scopes: c.Scopes, Parameters: c.Parameters}
 }
 
 // account is a user of the development issuer.

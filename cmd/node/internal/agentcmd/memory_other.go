@@ -1,0 +1,6 @@
+//go:build !linux
+
+package agentcmd
+
+// releaseProgramPages does nothing on this operating system.
+func releaseProgramPages() {}

@@ -1,0 +1,107 @@
+package account
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/oauth2"
+
+	"rollcall/internal/agent/statefile"
+)
+
+// longestReuse is the age at which a token is renewed at the latest, when it is asked for. An ID token may expire long
+// before the access token whose lifetime the provider states.
+const longestReuse = 10 * time.Minute
+
+// notAboutUser lists the token endpoint's error codes after which the same refresh token may work again.
+var notAboutUser = []string{"", "invalid_client", "unauthorized_client", "unsupported_grant_type", "invalid_scope", "server_error", "temporarily_unavailable", "slow_down"}
+
+// Tokens supplies the bearer tokens of one account. It is safe for concurrent use.
+type Tokens struct {
+	store Store
+	log   *slog.Logger
+
+	mu      sync.Mutex
+	account Account
+	token   string
+	// renewAt and expires are wall clock times, because the monotonic clock stops while the computer sleeps.
+	renewAt, expires time.Time
+	ended            error // why the provider will not renew the sign-in any more
+}
+
+// Tokens returns the source of tokens for an account that was loaded from the store.
+func (s Store) Tokens(a Account, log *slog.Logger) *Tokens {
+	if a.Grant != nil {
+		a.Grant = new(*a.Grant)
+	}
+	return &Tokens{store: s, log: log, account: a}
+}
+
+// Token returns a token for the nodes. While the provider is unreachable it returns the last one until that expires.
+// The error wraps ErrSignedOut if the provider has ended the sign-in.
+func (t *Tokens) Token(ctx context.Context) (string, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case t.account.Grant == nil:
+		return t.account.Key, nil
+	case t.ended != nil:
+		return "", t.ended
+	case time.Now().Before(t.renewAt):
+		return t.token, nil
+	}
+	err := t.store.locked(ctx, func() error { return t.refresh(ctx) })
+	if errors.Is(err, ErrSignedOut) {
+		t.ended = err
+	} else if err == nil || time.Now().Before(t.expires) {
+		return t.token, nil
+	}
+	return "", err
+}
+
+// Discard makes the next call of Token ask the provider. Call it after a node has refused the token.
+func (t *Tokens) Discard() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.renewAt, t.expires = time.Time{}, time.Time{}
+}
+
+// refresh redeems the refresh token and saves its successor. t.mu and the store's lock must be held.
+func (t *Tokens) refresh(ctx context.Context) error {
+	stored, err := t.store.Load()
+	if err != nil {
+		return err
+	}
+	if stored.ID != t.account.ID {
+		return errors.New("the sign-in has been replaced")
+	}
+	g := t.account.Grant
+	// Do not cancel the request: the provider may already have replaced the refresh token.
+	token, err := g.oauth().TokenSource(withHTTPClient(context.WithoutCancel(ctx)), &oauth2.Token{RefreshToken: g.RefreshToken}).Token()
+	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok && e.Response.StatusCode <= http.StatusForbidden && !slices.Contains(notAboutUser, e.ErrorCode) {
+		return fmt.Errorf("%w: %w", ErrSignedOut, explain(err))
+	} else if err != nil {
+		return explain(err)
+	}
+	if g.RefreshToken = token.RefreshToken; stored.Grant == nil || g.RefreshToken != stored.Grant.RefreshToken {
+		if err := statefile.Write(t.store.path(), t.account); err != nil { // the token in memory keeps working
+			t.log.Warn("the renewed sign-in could not be saved, so you may have to sign in again after a restart", "error", err)
+		}
+	}
+	if g.bearer(token) == "" {
+		return fmt.Errorf("%w: the identity provider does not renew ID tokens", ErrSignedOut)
+	}
+	now := time.Now().Round(0)
+	t.token, t.expires = g.bearer(token), token.Expiry.Round(0)
+	if t.expires.IsZero() {
+		t.expires = now.Add(longestReuse)
+	}
+	t.renewAt = now.Add(min(t.expires.Sub(now)/2, longestReuse))
+	return nil
+}

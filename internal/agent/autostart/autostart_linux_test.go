@@ -1,0 +1,62 @@
+package autostart
+
+import (
+	"encoding/xml"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"rollcall/internal/agent/desktoptest"
+	"rollcall/internal/skip"
+)
+
+var awkward = []string{`two words`, `"double" 'single'`, `back\slash\n`, "$HOME `id` $(id)", `100%u %%`, `a;b&c|<d>#*~`, `Jürgen`}
+
+// TestGLibStartsTheEntry lets GLib, with which GNOME and Xfce start such entries, start one.
+func TestGLibStartsTheEntry(t *testing.T) {
+	if _, err := exec.LookPath("gio"); err != nil {
+		skip.OutsideCI(t, "gio is not installed: tools/need gio=libglib2.0-bin")
+	}
+	home := desktoptest.Isolate(t)
+	for _, name := range []string{`my "own" $program's \name`, `100% mine`} {
+		program := filepath.Join(home, name)
+		if err := os.WriteFile(program, []byte("#!/bin/sh\nprintf '%s\\n' \"$@\" >\"$0.new\" && mv \"$0.new\" \"$0.out\"\n"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		place, err := Install(append([]string{program}, awkward...))
+		if err != nil || !Installed() || filepath.Dir(place) != home+"/autostart" {
+			t.Fatalf("installed at %s: %v", place, err)
+		}
+		if out, err := exec.Command("gio", "launch", place).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		var got []byte
+		desktoptest.Until(t, "the program has run", func() bool {
+			got, err = os.ReadFile(program + ".out")
+			return err == nil
+		})
+		if want := strings.Join(awkward, "\n") + "\n"; string(got) != want {
+			t.Errorf("the program got\n%s\nwant\n%s", got, want)
+		}
+	}
+	for range 2 {
+		if err := Uninstall(); err != nil || Installed() {
+			t.Errorf("still installed: %v", err)
+		}
+	}
+	if _, err := Install([]string{"/bin/a\nHidden=true"}); err == nil || Installed() {
+		t.Error("a path with a line break was installed")
+	}
+}
+
+func TestLaunchAgentKeepsArguments(t *testing.T) {
+	var plist struct {
+		Arguments []string `xml:"dict>array>string"`
+	}
+	if err := xml.Unmarshal([]byte(launchAgent(awkward)), &plist); err != nil || !slices.Equal(plist.Arguments, awkward) {
+		t.Errorf("got %q, %v", plist.Arguments, err)
+	}
+}

@@ -1,0 +1,148 @@
+package agent_test
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"rollcall/client"
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/agent"
+	"rollcall/internal/agent/account"
+	"rollcall/internal/agent/desktoptest"
+	"rollcall/presence"
+)
+
+func TestMain(m *testing.M) {
+	goleak.VerifyTestMain(m,
+		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"), goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"))
+}
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// office is a node and a GNOME desktop. Alice uses the desktop, and Bob watches her.
+type office struct {
+	t     testing.TB
+	node  *gatewaytest.Node
+	login *desktoptest.Logind
+	shell *desktoptest.Shell
+	bob   *client.Client
+}
+
+func newOffice(t testing.TB, o gatewaytest.Options) *office {
+	desktoptest.Isolate(t)
+	desktoptest.StartBus(t)
+	f := &office{t: t, node: gatewaytest.Start(t, o), login: desktoptest.StartLogind(t), shell: desktoptest.StartShell(t, "org.gnome.ScreenSaver")}
+	f.setPolicy(func(p *client.Policy) { p.ChangeInterval = 0 })
+	f.bob = f.dial(f.node.User(t, "bob"), "")
+	must(t, f.bob.Watch(t.Context(), gatewaytest.MRI(t, "alice")))
+	return f
+}
+
+func (f *office) dial(token, endpoint string) *client.Client {
+	f.t.Helper()
+	c, err := client.Dial(f.t.Context(), client.Config{Server: f.node.URL, Token: client.StaticToken(token), Endpoint: endpoint})
+	must(f.t, err)
+	f.t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func (f *office) setPolicy(change func(*client.Policy)) {
+	f.t.Helper()
+	api, err := client.NewAPI(client.Config{Server: f.node.URL, Token: client.StaticToken(f.node.App(f.t))})
+	must(f.t, err)
+	_, err = api.UpdatePolicy(f.t.Context(), devissuer.HomeTenant.String(), change)
+	must(f.t, err)
+}
+
+// asAlice makes a request with Alice's sign-in, and decodes the answer into result.
+func (f *office) asAlice(method, path, body string, result any) {
+	f.t.Helper()
+	request, err := http.NewRequest(method, f.node.URL+path, strings.NewReader(body))
+	must(f.t, err)
+	request.Header.Set("Authorization", "Bearer "+f.node.User(f.t, "alice"))
+	request.Header.Set("Content-Type", "application/json")
+	answer, err := http.DefaultClient.Do(request)
+	must(f.t, err)
+	defer func() { _ = answer.Body.Close() }()
+	if answer.StatusCode >= 300 || result != nil && json.NewDecoder(answer.Body).Decode(result) != nil {
+		f.t.Fatalf("%s %s: %s", method, path, answer.Status)
+	}
+}
+
+type key struct{ ID, Secret string }
+
+func (f *office) newKey(body string) (k key) {
+	f.t.Helper()
+	f.asAlice("POST", "/v1/me/keys", body, &k)
+	return k
+}
+
+// signIn stores a new personal key of Alice's in the folder.
+func (f *office) signIn(folder agent.Folder, server, name string) key {
+	f.t.Helper()
+	k := f.newKey(`{"name":"` + name + `"}`)
+	a, err := account.WithKey(f.t.Context(), server, []byte("\ufeffBearer "+k.Secret+"\r\n"))
+	must(f.t, err)
+	must(f.t, folder.Accounts().Save(f.t.Context(), a))
+	return k
+}
+
+// sees waits until Bob sees Alice with the activity.
+func (f *office) sees(want presence.Activity) {
+	f.t.Helper()
+	for deadline := time.After(time.Minute); ; {
+		p, _ := f.bob.Presence(gatewaytest.MRI(f.t, "alice"))
+		if p.Activity == want && !p.Stale {
+			return
+		}
+		select {
+		case <-f.bob.Changes():
+		case <-time.After(50 * time.Millisecond):
+		case <-deadline:
+			f.t.Fatalf("Bob sees %s/%s, want %s", p.Availability, p.Activity, want)
+		}
+	}
+}
+
+func config(t testing.TB, folder agent.Folder) agent.Config {
+	return agent.Config{Folder: folder, Interval: 50 * time.Millisecond, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
+}
+
+// run runs an agent until the test ends or stop is called.
+func run(t testing.TB, c agent.Config) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- agent.Run(ctx, c) }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(stop)
+	return stop
+}
+
+// untilStatus waits until the agent in the folder has the given connection.
+func untilStatus(t testing.TB, folder agent.Folder, want agent.Connection) (s agent.Status) {
+	t.Helper()
+	desktoptest.Until(t, "the agent is "+string(want), func() bool {
+		s, _ = folder.Status()
+		return s.Connection == want && s.Desktop != ""
+	})
+	return s
+}

@@ -1,0 +1,116 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+	"time"
+
+	"github.com/gofrs/flock"
+
+	"rollcall/internal/agent/account"
+	"rollcall/internal/agent/statefile"
+)
+
+// ErrRunning means that another agent uses the folder.
+var ErrRunning = errors.New("an agent is already running")
+
+// Folder holds the files of one person's agent on one computer: the account, the running agent's lock and status, and
+// a request to stop.
+type Folder string
+
+// DefaultFolder returns the folder for the current user. It belongs to this computer alone, even if the home folder is
+// shared or roams, because two computers cannot share a refresh token that rotates.
+func DefaultFolder() (Folder, error) {
+	home, err := os.UserHomeDir()
+	if err != nil {
+		return "", err
+	}
+	switch runtime.GOOS {
+	case "windows":
+		return Folder(filepath.Join(cmp.Or(os.Getenv("LOCALAPPDATA"), filepath.Join(home, "AppData", "Local")), "Rollcall", "agent")), nil
+	case "darwin":
+		return Folder(filepath.Join(home, "Library", "Application Support", "Rollcall", "agent")), nil
+	}
+	machine, _ := os.ReadFile("/etc/machine-id") // computers without an id share a name
+	hash := sha256.Sum256(machine)
+	state := cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(home, ".local", "state"))
+	return Folder(filepath.Join(state, "rollcall", fmt.Sprintf("agent-%x", hash[:4]))), nil
+}
+
+// Accounts returns the store of the folder's account.
+func (f Folder) Accounts() account.Store { return account.Store(f) }
+
+func (f Folder) statusPath() string { return filepath.Join(string(f), "status.json") }
+func (f Folder) stopPath() string   { return filepath.Join(string(f), "stop") }
+func (f Folder) lock() *flock.Flock { return flock.New(filepath.Join(string(f), "agent.lock")) }
+
+const lockRetry = 20 * time.Millisecond
+
+// claim takes the lock that marks the running agent. It keeps trying for a moment, because Running holds that lock
+// briefly too.
+func (f Folder) claim(ctx context.Context) (*flock.Flock, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	lock := f.lock()
+	if _, err := lock.TryLockContext(ctx, lockRetry); errors.Is(err, context.DeadlineExceeded) {
+		return nil, ErrRunning
+	} else if err != nil {
+		return nil, err
+	}
+	_, _ = os.Remove(f.stopPath()), os.Remove(f.statusPath()) // they exist only if the last agent was killed
+	return lock, nil
+}
+
+// Running reports whether an agent uses the folder.
+func (f Folder) Running() (bool, error) {
+	lock := f.lock()
+	free, err := lock.TryRLock()
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && !free, errors.Join(err, lock.Unlock())
+}
+
+// Status returns the status of the running agent. If none runs, Running is false in the result.
+func (f Folder) Status() (Status, error) {
+	if running, err := f.Running(); !running {
+		return Status{}, err
+	}
+	s := Status{Running: true, Connection: Connecting}
+	if err := statefile.Read(f.statusPath(), &s); !errors.Is(err, fs.ErrNotExist) {
+		return s, err
+	}
+	return s, nil
+}
+
+// stopTimeout is the time that an agent has to stop. It covers a token renewal that must not be interrupted.
+const stopTimeout = time.Minute
+
+// Stop asks the running agent to stop, and waits until it has. It does nothing if none runs.
+func (f Folder) Stop(ctx context.Context) error {
+	if running, err := f.Running(); !running {
+		return err
+	}
+	if err := os.WriteFile(f.stopPath(), nil, 0o600); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	lock := f.lock()
+	if _, err := lock.TryRLockContext(ctx, lockRetry); err != nil {
+		return fmt.Errorf("the running agent has not stopped: %w", err)
+	}
+	return lock.Unlock()
+}
+
+func (f Folder) stopRequested() bool {
+	_, err := os.Stat(f.stopPath())
+	return err == nil
+}

@@ -1,0 +1,125 @@
+// Package rules turns readings of a desktop into the requests that the agent sends to a node.
+//
+// The rules do not decide when a person becomes idle or away. They report input, and the node fades the device by the
+// tenant's policy. The package does no I/O and reads no clock.
+package rules
+
+import (
+	"time"
+
+	"rollcall/presence"
+)
+
+// Reading is the state of a desktop at one moment.
+type Reading struct {
+	At         time.Time
+	Idle       time.Duration // time since the last keyboard or pointer input, if IdleKnown is true
+	IdleKnown  bool
+	Locked     bool
+	Asleep     bool // the computer is about to sleep
+	Microphone bool // a program records from a microphone
+}
+
+// Step lists the requests to send after a reading, in the order of its fields.
+type Step struct {
+	Publish *Device // nil if the node already has the device's state
+	Active  bool    // report that there was input
+	Sleep   bool    // announce that the device sleeps
+}
+
+// Device is the state to publish for the computer.
+type Device struct {
+	Availability presence.Availability
+	Activity     presence.Activity
+	Idle         time.Duration // time since the last input
+}
+
+// State is what the agent makes of the latest reading.
+type State string
+
+// The states. Idle and Unknown are published as Available, which the node fades.
+const (
+	Active  State = "active"
+	Idle    State = "idle"
+	Unknown State = "unlocked" // there is no means of sensing input
+	Locked  State = "locked"
+	InACall State = "in a call"
+	Asleep  State = "asleep"
+)
+
+const (
+	// idleAfter is the time without input after which the state is called Idle. It does not affect any request.
+	idleAfter = 5 * time.Minute
+	// slack allows for the time between a sensor's measurement and Reading.At.
+	slack = 500 * time.Millisecond
+)
+
+// Desktop remembers the readings of one computer and what has been published for it. The zero value is ready to use.
+type Desktop struct {
+	last      Reading
+	input     time.Time // the last input on the wall clock, which keeps running while the computer sleeps
+	published Device    // without Idle; the zero value if the node may not have the state
+}
+
+// Observe records a reading and returns the requests that it calls for.
+func (d *Desktop) Observe(r Reading) Step {
+	before := d.last
+	d.last = r
+	used := d.noteInput(before, r)
+	if r.Asleep && before.Asleep { // any request would wake the device at the node
+		return Step{}
+	}
+	want := Device{Availability: presence.Available, Activity: presence.ActAvailable}
+	switch d.State() {
+	case Asleep, Locked:
+		want = Device{Availability: presence.Away, Activity: presence.ActAway}
+	case InACall:
+		want = Device{Availability: presence.Busy, Activity: presence.ActInACall}
+	}
+	step := Step{Sleep: r.Asleep}
+	if want != d.published || before.Asleep { // publishing also ends the sleep at the node
+		d.published = want
+		want.Idle = d.idle()
+		step.Publish = &want
+	} else {
+		step.Active = used && want.Availability != presence.Away
+	}
+	return step
+}
+
+// noteInput updates the time of the last input, and reports whether there was input between the two readings.
+// Unlocking counts as input, and so does starting the agent on a desktop whose idle time is unknown.
+func (d *Desktop) noteInput(before, r Reading) bool {
+	first, wall := before.At.IsZero(), r.At.Round(0)
+	switch {
+	case before.Locked && !r.Locked, first && !r.IdleKnown:
+		d.input = wall
+	case r.IdleKnown && (first || r.Idle <= r.At.Sub(before.At)+slack):
+		d.input = wall.Add(-r.Idle)
+	default:
+		return false
+	}
+	return true
+}
+
+func (d *Desktop) idle() time.Duration { return max(d.last.At.Round(0).Sub(d.input), 0) }
+
+// Republish makes the next step publish the device's state. Call it after a failed publish, and for a new client.
+func (d *Desktop) Republish() { d.published = Device{} }
+
+// State returns the state after the latest reading. A call goes on behind a locked screen, so it ranks above the lock.
+func (d *Desktop) State() State {
+	switch r := d.last; {
+	case r.Asleep:
+		return Asleep
+	case r.Microphone:
+		return InACall
+	case r.Locked:
+		return Locked
+	case !r.IdleKnown:
+		return Unknown
+	case d.idle() >= idleAfter:
+		return Idle
+	}
+	return Active
+}

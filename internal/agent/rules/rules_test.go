@@ -1,0 +1,84 @@
+package rules_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/internal/agent/rules"
+)
+
+// TestSteps plays stories of readings. A line has the time, the idle time or "?", any conditions, and after the arrow
+// the state and the requests.
+func TestSteps(t *testing.T) {
+	for name, story := range map[string]string{
+		"input is reported, and its absence is left to the node": `
+			0s 1s -> active: Available/Available idle 1s
+			5s 2s -> active: input
+			10s 7s -> active:
+			6m 5m57s -> idle:
+			6m5s 1s -> active: input`,
+		"a start is no input": `
+			0s 20m -> idle: Available/Available idle 20m0s`,
+		"input on the lock screen is not reported, and unlocking is input": `
+			0s 0s -> active: Available/Available idle 0s
+			5s 5s locked -> locked: Away/Away idle 5s
+			10s 0s locked -> locked:
+			1h 59m50s -> active: Available/Available idle 0s`,
+		"a call goes on behind the lock, and its end is no input": `
+			0s 2s microphone -> in a call: Busy/InACall idle 2s
+			5s 7s microphone locked -> in a call:
+			10s 10s microphone -> in a call: input
+			20m10s 20m10s -> idle: Available/Available idle 20m0s`,
+		"nothing is sent during sleep, and waking is no input": `
+			0s 0s -> active: Available/Available idle 0s
+			1s 1s asleep -> asleep: Away/Away idle 1s sleep
+			2s 0s asleep locked lost -> asleep:
+			1h 59m58s locked -> locked: Away/Away idle 59m58s`,
+		"waking behind the lock is published, because that ends the sleep": `
+			0s 0s locked -> locked: Away/Away idle 0s
+			1s 1s asleep locked -> asleep: sleep
+			9s 9s locked -> locked: Away/Away idle 9s`,
+		"without an idle time, only the start and unlocking count as input": `
+			0s ? -> unlocked: Available/Available idle 0s
+			5s ? -> unlocked:
+			1h ? lost -> unlocked: Available/Available idle 1h0m0s
+			2h ? locked -> locked: Away/Away idle 2h0m0s
+			3h ? -> unlocked: Available/Available idle 0s`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			var d rules.Desktop
+			for line := range strings.Lines(strings.TrimSpace(story)) {
+				given, want, _ := strings.Cut(strings.TrimSpace(line), " -> ")
+				if got := play(&d, given); got != want {
+					t.Errorf("%s: got %q, want %q", given, got, want)
+				}
+			}
+		})
+	}
+}
+
+func play(d *rules.Desktop, given string) string {
+	words := strings.Fields(given)
+	at, _ := time.ParseDuration(words[0])
+	idle, err := time.ParseDuration(words[1])
+	has := func(word string) bool { return strings.Contains(given, word) }
+	if has("lost") {
+		d.Republish()
+	}
+	step := d.Observe(rules.Reading{
+		At: time.Unix(1e9, 0).Add(at), Idle: idle, IdleKnown: err == nil, Locked: has("locked"), Asleep: has("asleep"), Microphone: has("microphone"),
+	})
+	text := string(d.State()) + ":"
+	if p := step.Publish; p != nil {
+		text += fmt.Sprintf(" %s/%s idle %s", p.Availability, p.Activity, p.Idle)
+	}
+	if step.Active {
+		text += " input"
+	}
+	if step.Sleep {
+		text += " sleep"
+	}
+	return text
+}

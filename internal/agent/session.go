@@ -1,0 +1,155 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+	"time"
+
+	"rollcall/client"
+	"rollcall/internal/agent/account"
+	"rollcall/internal/agent/rules"
+	"rollcall/presence"
+)
+
+// answerTimeout limits the wait for a node's answer. Two such waits must fit into the 5 s by which logind delays sleep.
+const answerTimeout = 2 * time.Second
+
+// The delays before a client that has given up is replaced, in multiples of Config.Interval.
+const (
+	retryAfterEnd     = 6
+	retryAfterRefusal = 60 // a refused person may be activated again, or a node's settings may be mended
+)
+
+// session keeps one account connected. The SDK's client reconnects by itself after most faults, and the session
+// replaces it after the others.
+type session struct {
+	account  account.Account
+	tokens   *account.Tokens
+	config   client.Config
+	interval time.Duration
+
+	client   *client.Client // nil until retryAt
+	retryAt  time.Time
+	refusals int   // clients in a row whose token a node has refused
+	failure  error // why the last client gave up; nil once the next has connected
+	rejected error // why the last publish failed; nil if it did not
+}
+
+func newSession(c Config, a account.Account, wake chan<- struct{}) *session {
+	tokens := c.Folder.Accounts().Tokens(a, c.Log)
+	return &session{account: a, tokens: tokens, interval: c.Interval, config: client.Config{
+		Server: a.Server, Token: tokens.Token, Device: presence.Desktop,
+		// A random id tells nothing about the computer, and differs even between clones of one disk.
+		Endpoint: "agent-" + strings.ToLower(rand.Text()[:12]),
+		OnState: func(client.State) {
+			select {
+			case wake <- struct{}{}:
+			default: // a signal is already pending
+			}
+		},
+	}}
+}
+
+// keepConnected replaces a client that has given up, once its delay has passed. It reports whether there is a new
+// client, which does not know the device's state.
+func (s *session) keepConnected(now time.Time) bool {
+	if s.client != nil {
+		switch state := s.client.State(); state.Status {
+		case client.Connected:
+			s.refusals, s.failure = 0, nil
+		case client.Ended:
+			s.retire(now, state.Err)
+		}
+	}
+	if s.client != nil || now.Before(s.retryAt) {
+		return false
+	}
+	var err error
+	if s.client, err = client.New(s.config); err != nil {
+		s.failure = err
+	}
+	return err == nil
+}
+
+// retire closes a client that has given up, and sets the time for the next.
+func (s *session) retire(now time.Time, why error) {
+	_ = s.client.Close() // never fails
+	s.client, s.failure, s.retryAt = nil, why, now.Add(retryAfterEnd*s.interval)
+	if !account.Refused(why) {
+		return
+	}
+	s.tokens.Discard()
+	s.retryAt = now.Add(retryAfterRefusal * s.interval)
+	if s.refusals++; !s.refused() {
+		s.retryAt = now
+	}
+}
+
+// refused reports whether the nodes refuse the account. A refresh token gets a second chance, because only the tokens
+// that it has yielded so far may have been revoked.
+func (s *session) refused() bool { return s.refusals > 1 || s.refusals == 1 && s.account.Grant == nil }
+
+// send sends the requests of a step. It returns false if the node may not have the device's state afterwards.
+func (s *session) send(ctx context.Context, step rules.Step) bool {
+	if s.client == nil {
+		return false
+	}
+	if d := step.Publish; d != nil {
+		s.rejected = s.publish(ctx, client.Device{Availability: d.Availability, Activity: d.Activity, Idle: d.Idle})
+	}
+	if step.Active {
+		s.client.Active()
+	}
+	if step.Sleep {
+		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+		defer cancel()
+		_ = s.client.Sleep(ctx) // without the announcement, the node notices the silence
+	}
+	return s.rejected == nil
+}
+
+// publish does not wait while the client is disconnected. The client then keeps the newest state and sends it first
+// after reconnecting, so watchers never get a state from before the interruption.
+func (s *session) publish(ctx context.Context, d client.Device) error {
+	timeout := answerTimeout
+	if s.client.State().Status != client.Connected {
+		timeout = 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_, err := s.client.Publish(ctx, d)
+	return err
+}
+
+// state returns the state of the connection and the present problem, if any.
+func (s *session) state() (Connection, error) {
+	var state client.State
+	if s.client != nil {
+		state = s.client.State()
+	}
+	switch {
+	case state.Status == client.Connected && errors.Is(s.rejected, context.DeadlineExceeded):
+		return Connected, nil
+	case state.Status == client.Connected && account.Refused(s.rejected):
+		return SignInNeeded, s.rejected
+	case state.Status == client.Connected:
+		return Connected, s.rejected
+	case errors.Is(state.Err, account.ErrSignedOut):
+		return SignInNeeded, state.Err
+	case s.refused():
+		return SignInNeeded, s.failure
+	}
+	return Connecting, cmp.Or(state.Err, s.failure)
+}
+
+// close takes the device offline.
+func (s *session) close() {
+	if s.client != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+		defer cancel()
+		_ = s.client.SignOut(ctx) // otherwise the device goes offline after the grace period
+	}
+}
