@@ -26,6 +26,11 @@ test('a board shows changes, turns its pages, opens while the node is away, and 
     await page.clock.fastForward(6_000);
     await expect(wall.row('Zoë'), 'the last page comes by itself').toBeVisible({ timeout: 500 });
   }).toPass({ intervals: [0], timeout: 60_000 });
+  await bob.page.getByRole('navigation').getByRole('link', { name: /^Design/ }).click();
+  await bob.page.getByRole('link', { name: 'Board view' }).click();
+  await expect(bob.names).toHaveCount(5);
+  await expect.poll(async () => (await bob.row('Oskar').boundingBox())!.y, 'a small team fills the board').toBeGreaterThan(400);
+  await shoot(bob.page, 'board-team');
   await page.getByRole('searchbox').fill('bob');
   await expect(wall.names).toHaveText(['Bob Baker']);
 

@@ -1,5 +1,6 @@
 // Finding people: long lists, search, teams, filters and favourites.
 import { Application } from './application';
+import { shoot } from './looks';
 import { samples } from './samples';
 import { connected, expect, test } from './windows';
 
@@ -7,6 +8,8 @@ test('5,000 people are counted; the last one is reached, filtered and found; onl
   const people = samples(4999);
   const last = people.at(-1)!;
   last.name = 'Zygmunt Żak';
+  const lastOffline = people.at(-2)!;
+  lastOffline.name = 'Zyta Zych';
   await node.import(people);
   let received = 0;
   const alice = await open('alice&simulate=no#everybody', {
@@ -18,16 +21,19 @@ test('5,000 people are counted; the last one is reached, filtered and found; onl
   await application.publish(last.id, { availability: 'Away' });
   await application.publish(last.id, { source: 'location', key: 'manual', locationType: 'remote' });
   await expect(counts).toHaveText(['1 available', '1 away', '4,998 offline']);
+  await expect(names.nth(1), 'those who are online come first').toHaveText(last.name);
+  await expect(names.nth(2)).toContainText('Ada');
+  await shoot(page, 'online-first');
   await page.getByRole('listbox').press('End');
-  await expect(page.locator('[aria-selected=true][aria-posinset="5000"]')).toContainText(last.name);
-  await expect(alice.row(last.name)).toBeInViewport();
+  await expect(page.locator('[aria-selected=true][aria-posinset="5000"]')).toContainText(lastOffline.name);
+  await expect(alice.row(lastOffline.name)).toBeInViewport();
   expect(await names.count()).toBeLessThan(30);
 
   for (const filter of ['1 away', '1 remote']) {
     await alice.filter(filter).click();
     await expect(names).toHaveText([last.name]);
     await alice.filter(filter).click();
-    await expect(names.first()).toContainText('Ada');
+    await expect(names.nth(2)).toContainText('Ada');
   }
   expect(received, '5,000 states would be over 500 kB').toBeLessThan(150_000);
   await page.getByRole('searchbox').fill('ZYG zak');
@@ -64,4 +70,24 @@ test('with the directory off, colleagues add each other by a link', async ({ nod
   await connected(alice);
   await bob.button('Busy').click();
   await expect(alice.statusOf('Bob Baker')).toHaveText('Busy');
+});
+
+test('an open page follows the directory off and on; a blocked person who is no longer listed keeps their name', async ({ node, open }) => {
+  const alice = await open('alice#everybody', { prepare: (tab) => tab.clock.install() });
+  const teams = alice.page.getByRole('navigation');
+  await alice.row('Amara').click();
+  await alice.button('Block').click();
+  await expect(alice.button('Unblock')).toBeVisible();
+  await alice.button('Close').click();
+  await node.command('directory', 'off', '--yes');
+  await expect(alice.page.getByText('This list cannot be shown')).toBeVisible();
+  await expect(teams.getByRole('link', { name: 'Design' })).toHaveCount(0);
+  await node.command('directory', 'on');
+  const [person] = samples(1);
+  await node.import([person]);
+  await alice.page.clock.fastForward(10_000);
+  await expect(alice.row(person.name)).toBeVisible();
+  await alice.button('Settings').click();
+  await expect(alice.page.locator('#blocked')).toContainText('Amara');
+  alice.problems.splice(0, Infinity, ...alice.problems.filter((text) => !/status of 40[34]/.test(text))); // reads while the directory was off
 });

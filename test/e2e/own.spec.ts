@@ -39,16 +39,21 @@ test('a plan shows with since and free at; an alert notifies once; working hours
 
   await alice.page.getByRole('button', { name: /^Cancel: Busy/ }).click();
   await expect(bob.page.getByRole('alert')).toHaveText('Alice Archer is available');
+  await alice.button('Busy').click();
+  await expect(bob.page.getByRole('alert')).toHaveText(/^Alice Archer was available at \d\d:\d\d$/);
   await bob.button('Dismiss').click();
-  for (const [button, status] of [['Busy', 'Busy'], ['Automatic', 'Available']]) {
-    await alice.button(button).click();
-    await expect(bob.statusOf('alice')).toHaveText(status);
-  }
+  await alice.button('Automatic').click();
+  await expect(bob.statusOf('alice')).toHaveText('Available');
 
   await alice.button('Settings').click();
   await alice.button('Set working hours').click();
   await alice.page.getByLabel('From').fill(inMinutes(120).slice(11));
   await alice.page.getByLabel('Until', { exact: true }).fill(inMinutes(180).slice(11));
+  await alice.button('Close').click();
+  await expect(alice.page.getByRole('alert')).toContainText('not saved yet');
+  await alice.button('Dismiss').click();
+  await alice.button('Settings').click();
+  await expect(alice.button('Mon'), 'a day is named by its visible text').toBeVisible();
   await alice.button('Save').click();
   await expect(bob.row('alice')).toContainText('Outside working hours');
   await shoot(alice.page, 'settings');
@@ -62,6 +67,14 @@ test('consent, last seen, blocks and personal keys', async ({ node, open }) => {
   await application.setPolicy({ optIn: true });
   const [alice, bob] = await Promise.all([open('alice'), open('bob')]);
   await expect(bob.statusOf('alice')).toHaveText('Status unknown');
+  await expect(bob.filter('unknown')).toBeVisible();
+  await expect(alice.page.locator('#withheld')).toBeVisible();
+  await expect(alice.button('Do not disturb'), 'nothing can be chosen unseen').toHaveCount(0);
+  await shoot(alice.page, 'consent');
+  await bob.page.setViewportSize({ width: 360, height: 780 });
+  expect((await bob.page.locator('#privacy-banner p').boundingBox())!.width, 'the text has the width of a phone').toBeGreaterThan(280);
+  await shoot(bob.page, 'phone-consent');
+  await bob.page.setViewportSize(alice.page.viewportSize()!);
   await alice.button('Share my status').click();
   await expect(bob.statusOf('alice')).toHaveText('Available');
   await alice.button('Appear offline').click();
@@ -86,6 +99,28 @@ test('consent, last seen, blocks and personal keys', async ({ node, open }) => {
   await expect.poll(() => read('a11ce000-6c1f-4f0e-a9be-000000000001')).toBe(401);
   await alice.page.getByRole('switch', { name: 'Share my status' }).click();
   await expect(bob.statusOf('alice')).toHaveText('Status unknown');
+});
+
+test('another tab shows a changed end, and an end that has passed leaves the form', async ({ open }) => {
+  const alice = await open('alice', { ...utc, prepare: (tab) => tab.clock.install() });
+  const other = await open('alice', { beside: alice });
+  const until = (window: typeof alice) => window.page.locator('#status-until');
+  await alice.button('Busy').click();
+  await expect(until(other)).toContainText('Set by you until');
+  for (const duration of ['2 hours', '1 hour']) {
+    const before = await until(alice).innerText();
+    await alice.page.getByLabel('Duration').selectOption(duration);
+    await expect(until(alice)).not.toHaveText(before);
+    await expect(until(other)).toHaveText(await until(alice).innerText());
+  }
+
+  const keep = alice.page.locator('select').filter({ has: alice.page.locator('option[value=""]') }).first();
+  await keep.selectOption('at');
+  await alice.page.getByLabel('Keep until').fill(inMinutes(3));
+  await alice.share('Back soon');
+  await expect(alice.page.locator('#note-until')).toContainText('Shown until');
+  await alice.page.clock.fastForward(180_000);
+  await expect(keep).toHaveValue('');
 });
 
 test('work in another window counts as activity, and a locked screen is away', async ({ node, open }) => {

@@ -111,6 +111,20 @@ test('a session works at every node, in two tabs, until the user signs out', asy
       await second.reload();
       await expect(signInLink(second)).toBeVisible();
     });
+
+    await test.step('an open page says that its user’s access has ended', async () => {
+      await signInLink(second).click();
+      await signedIn(second);
+      const { user } = await second.evaluate(async () => {
+        const { token } = await (await fetch('session/token', { method: 'POST', headers: { 'Rollcall-Page': '1' } })).json();
+        return (await fetch('v1/me', { headers: { Authorization: `Bearer ${token}` } })).json();
+      });
+      const file = info.outputPath('leavers.csv');
+      await writeFile(file, `Rollcall ID,Active\n${user},no\n`);
+      await nodes[0].command('directory', 'on');
+      await nodes[0].command('directory', 'import', file);
+      await expect(second.getByText('Your access has ended')).toBeVisible();
+    });
     expect(problems).toEqual([]);
   } finally {
     provider.kill();

@@ -16,6 +16,7 @@ import { ChooseAccount, SignIn, Unreachable } from './Welcome.js';
 import { Recorder } from './why/report.js';
 import { registerWorker } from './worker/register.js';
 
+const TOKEN_REFUSED = 4401; // a close code
 const RETRY_AFTER = 5_000; // ms until a failed start is repeated
 
 const show = (page: ComponentChild) => render(page, document.getElementById('page')!);
@@ -36,6 +37,12 @@ async function openHome(config: Config, login?: string): Promise<void> {
   client.log = (line) => recorder.note(line);
   client.on('error', trouble);
   if (!config.development) {
+    // A node does not say why it refuses a token. The session does, and it ends if the user is revoked or deactivated.
+    client.on('state', ({ error }) => {
+      if (error?.code !== 'token_invalid' && error?.closeCode !== TOKEN_REFUSED) return;
+      session.forget();
+      token().catch(() => {});
+    });
     session.onEnded((err) => {
       client.close();
       show(<SignIn refused={err.code === 'refused'} />);

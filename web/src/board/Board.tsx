@@ -30,11 +30,13 @@ export function Board({ closable, onFailed }: { closable?: boolean; onFailed?():
   const [chosen, choose] = useState<Person>();
   const [turned, turnTo] = useState(0);
   const tiles = useRef<HTMLUListElement>(null);
-  const { columns, lines } = grid(useSize(tiles));
-  const [q, size] = [query.trim(), columns * lines];
+  const area = useSize(tiles);
+  const full = grid(area);
+  const [q, size] = [query.trim(), full.columns * full.lines];
   const found = useListedRoster(useSearch(q, team).people, filter);
   const members = useGroupRoster(team ?? everybody, filter, { offset: turned * size, size });
   const roster = q ? found : members;
+  const { columns, lines, scale } = members.total > 0 && members.total < size ? enlarged(area, members.total, full) : full;
   const pages = Math.max(1, Math.ceil(roster.matching / size));
   const page = turned < pages ? turned : 0;
   const title = useGroupName(team ?? everybody);
@@ -55,7 +57,7 @@ export function Board({ closable, onFailed }: { closable?: boolean; onFailed?():
       </div>
       <StaleBanner />
       <Nobody roster={roster} empty={t('nobody')} />
-      <ul class="tiles" ref={tiles} style={{ '--columns': String(columns), '--lines': String(lines) }}>
+      <ul class="tiles" ref={tiles} style={{ '--columns': String(columns), '--lines': String(lines), '--scale': String(scale) }}>
         {Array.from({ length: size }, (_, i) => roster.at(page * size + i)).map((entry) => entry && (
           <li key={entry.person.user}><button class="row" onClick={() => choose(entry.person)}><Row entry={entry} discreet /></button></li>
         ))}
@@ -71,11 +73,40 @@ export function Board({ closable, onFailed }: { closable?: boolean; onFailed?():
   );
 }
 
+type Area = ReturnType<typeof useSize>;
+
+interface Grid {
+  columns: number;
+  lines: number;
+  /** The factor by which the tiles' content is enlarged. */
+  scale: number;
+}
+
+const LARGEST_SCALE = 2.5;
+
 // Tiles grow with a wide screen, as the board's letters do in style.css.
-function grid({ width, height }: { width: number; height: number }): { columns: number; lines: number } {
+function smallestTile(): Area {
   const unit = Math.max(rem(), innerWidth / 96);
-  const columns = Math.max(1, Math.floor(width / (unit * 19)));
-  return { columns, lines: Math.max(1, Math.min(Math.floor(height / (unit * 5.4)), Math.floor(MOST_IN_RANGE / columns))) };
+  return { width: unit * 19, height: unit * 5.4 };
+}
+
+/** Returns the grid with as many tiles as fit. */
+function grid({ width, height }: Area): Grid {
+  const tile = smallestTile();
+  const columns = Math.max(1, Math.floor(width / tile.width));
+  return { columns, lines: Math.max(1, Math.min(Math.floor(height / tile.height), Math.floor(MOST_IN_RANGE / columns))), scale: 1 };
+}
+
+/** Returns the grid in which `count` tiles are largest. They must fit into `full`. */
+function enlarged({ width, height }: Area, count: number, full: Grid): Grid {
+  const tile = smallestTile();
+  let best = full;
+  for (let columns = 1; columns <= full.columns; columns++) {
+    const lines = Math.ceil(count / columns);
+    const scale = Math.min(LARGEST_SCALE, width / columns / tile.width, height / lines / tile.height);
+    if (scale > best.scale) best = { columns, lines, scale };
+  }
+  return best;
 }
 
 function Clock() {

@@ -1,6 +1,6 @@
 // The choice of when a status or note ends: after a duration, or at a time.
 
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { durations, lasting } from '../../../sdk/src/elements/time.js';
 import { t } from '../language/index.js';
 import { fieldValue } from '../language/time.js';
@@ -17,7 +17,18 @@ export interface Ending {
 /** Returns the start of the hour that is `hours` ahead, as the value of a field. */
 export const hoursAhead = (hours: number): string => `${fieldValue(new Date(Date.now() + hours * HOUR)).slice(0, -2)}00`;
 
-export const useEnding = (choice: string) => useState<Ending>({ choice, time: '' });
+/** Holds the ending of a form. When a chosen time arrives, the form goes back to `choice`. */
+export function useEnding(choice: string): [Ending, (ending: Ending) => void] {
+  const [ending, setEnding] = useState<Ending>({ choice, time: '' });
+  useEffect(() => {
+    const end = new Date(ending.time).getTime();
+    if (ending.choice !== 'at' || !(end > Date.now())) return; // a time in the past may be half typed
+    // A single long timer would be late after the computer has slept.
+    const timer = setInterval(() => Date.now() >= end && setEnding({ choice, time: '' }), 1000);
+    return () => clearInterval(timer);
+  }, [ending]);
+  return [ending, setEnding];
+}
 
 /** Returns the `duration` of a source. Throws if the chosen time has passed. */
 export function durationOf({ choice, time }: Ending): { duration?: string } {

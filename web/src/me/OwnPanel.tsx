@@ -8,7 +8,7 @@ import { useConnection, useLoaded, usePresence } from '../connection.js';
 import { t } from '../language/index.js';
 import { places } from '../people/roster.js';
 import { hoursText, placeOf, statusText } from '../people/status.js';
-import { useStore } from '../store.js';
+import { SavedStore, useStore } from '../store.js';
 import { Avatar } from '../ui/Avatar.js';
 import { Icon } from '../ui/Icon.js';
 import { trouble } from '../ui/Notices.js';
@@ -36,21 +36,27 @@ export function OwnButton() {
   return <button class="you-open" id="you-open" popovertarget="you" aria-label={t('yourStatus')}><Avatar person={me.person} presence={usePresence(me.user)} /></button>;
 }
 
+/** When a tab of this browser last published a choice. */
+const published = new SavedStore('published', 0);
+
 // Only a read shows whether the status is chosen, and until when. No update arrives when a choice begins or ends without
-// a visible change, so it is read again after each publish and at its end.
+// a visible change, so it is read again after a publish in any tab and at its end.
 function useOwnRead(user: string, version: string | undefined): { own?: Presence; reload(): void } {
   const { client } = useConnection();
-  const { value: own, reload } = useLoaded(async () => (await client.api.read([user]))[0], [version]);
+  const { value: own, reload } = useLoaded(async () => (await client.api.read([user]))[0], [version, useStore(published)]);
   useEffect(() => {
     if (!own?.forced?.until) return;
     const timer = setTimeout(reload, Math.min(LONGEST_WAIT, Math.max(Date.parse(own.forced.until) - Date.now(), 5_000)));
     return () => clearTimeout(timer);
   }, [own]);
-  return { own, reload };
+  return { own, reload: () => published.set(Date.now()) };
 }
 
 export function OwnPanel({ onWhy }: { onWhy(): void }) {
-  const { me } = useViewer();
+  const { me, privacy } = useViewer();
+  const settings = useStore(privacy);
+  // Until the user agrees, the node hides their choices from them too, so they could not see what they are about to share.
+  const withheld = !!settings?.optIn && !settings.agreed;
   const presence = usePresence(me.user);
   const known = presence?.lastKnown ?? presence;
   const { own, reload } = useOwnRead(me.user, presence?.version);
@@ -71,9 +77,13 @@ export function OwnPanel({ onWhy }: { onWhy(): void }) {
         </div>
         <button class="quiet round you-close" popovertarget="you" popovertargetaction="hide" aria-label={t('close')}><Icon name="close" /></button>
       </div>
-      <StatusPicker own={own} onPublished={reload} />
-      <NoteField note={known?.note?.content ?? ''} expiry={own?.note?.expiry} onPublished={reload} />
-      <WorkLocation presence={known} />
+      {withheld ? <p class="hint small" id="withheld">{t('agreeFirst')}</p> : (
+        <>
+          <StatusPicker own={own} onPublished={reload} />
+          <NoteField note={known?.note?.content ?? ''} expiry={own?.note?.expiry} onPublished={reload} />
+          <WorkLocation presence={known} />
+        </>
+      )}
       <Plans onChanged={reload} />
       <IdleOffer />
     </section>

@@ -15,7 +15,7 @@ export function PrivacyBanner() {
   if (!asking && !settings?.seesNobody) return null;
   return (
     <div class="stale banner" id="privacy-banner">
-      <p>{asking ? `${t('optInQuestion')} ${settings.mutualHiding ? t('optInMutual') : ''}` : t('seesNobody')}</p>
+      <p>{asking ? <><b>{t(settings.mutualHiding ? 'optInMutual' : 'optInQuestion')}</b> {t('optInWithdraw')}</> : t('seesNobody')}</p>
       {asking && <button class="primary" onClick={() => privacy.change({ agreed: true })}>{t('shareStatus')}</button>}
     </div>
   );

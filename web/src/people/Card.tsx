@@ -89,7 +89,7 @@ export function CardActions({ person, onWhy }: { person: Person; onWhy(): void }
       <div class="actions small">
         <button class="inline" aria-haspopup="dialog" onClick={onWhy}>{t('whatTheySee')}</button>
         {login && <a href={pageAs(login)} target="_blank" rel="noopener">{t('openAs')}</a>}
-        <button class="quiet end" onClick={() => blocked.include(user, !isBlocked)}>{t(isBlocked ? 'unblock' : 'block')}</button>
+        <button class="quiet end" onClick={() => (contacts.remember(person), blocked.include(user, !isBlocked))}>{t(isBlocked ? 'unblock' : 'block')}</button>
       </div>
     </>
   );

@@ -9,8 +9,8 @@ export function Filters({ roster, filter, onChange }: { roster: Roster; filter: 
   const number = (count: number) => <b>{roster.loading ? '–' : count.toLocaleString(locale)}</b>;
   return (
     <div class="filters" role="group" aria-label={t('filters')}>
-      {(Object.keys(states) as StateName[]).map((state) => (
-        <button key={state} class="chip count" data-count={roster.count(state)} aria-pressed={filter.state === state}
+      {(Object.keys(states) as StateName[]).filter((state) => state !== 'PresenceUnknown' || roster.count(state) > 0 || filter.state === state).map((state) => (
+        <button key={state} class={state === 'PresenceUnknown' ? 'chip' : 'chip count'} data-count={roster.count(state)} aria-pressed={filter.state === state}
           onClick={() => onChange({ ...filter, state: filter.state === state ? undefined : state })}>
           <Sign presence={{ availability: state }} />{number(roster.count(state))} {t(`are${state}`)}
         </button>

@@ -14,7 +14,7 @@ import { AddColleague } from './AddColleague.js';
 import { isExternal } from './contacts.js';
 import { Filters } from './Filters.js';
 import { List } from './List.js';
-import { useGroupRoster, useListedRoster, useSearch, type Entry, type Filter, type Range, type Roster } from './roster.js';
+import { useListedRoster, useOnlineFirst, useSearch, type Entry, type Filter, type Range, type Roster } from './roster.js';
 import { Row } from './Row.js';
 import { Search } from './Search.js';
 import { useGroupName, useView, type View } from './view.js';
@@ -31,7 +31,7 @@ function useShownPeople(view: View, q: string, filter: Filter, range: Range) {
   const matches = [...unlisted.values()].filter(({ name }) => plain(q).split(/\s+/).every((word) => plain(name).includes(word)));
   const searched = me.directory ? found.people && [...found.people, ...matches] : matches;
   const listed = useListedRoster(q ? searched : view.list && (view.list === 'accounts' ? contacts.accounts : saved.value), filter);
-  const group = useGroupRoster(view.group, filter, range);
+  const group = useOnlineFirst(view.group, filter, range);
   const roster = q || view.list ? { ...listed, error: q ? found.error : saved.error } : group;
   return { roster, more: q ? found.more : 0, current: found.current };
 }

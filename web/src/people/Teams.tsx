@@ -9,7 +9,7 @@ import { fragment } from '../route.js';
 import { useStore } from '../store.js';
 import { Icon } from '../ui/Icon.js';
 import { useViewer } from '../viewer.js';
-import { typingEnded, useGroupRoster } from './roster.js';
+import { typingEnded, useGroupRoster, type Roster } from './roster.js';
 import { useView } from './view.js';
 
 const MOST_TEAMS = 15; // in each of the two lists; each team is a watch
@@ -19,27 +19,30 @@ export function Teams({ query, onChosen }: { query: string; onChosen(): void }) 
   const { me, favourites, development } = useViewer();
   const [view, q] = [useView(), query.trim()];
   const starred = useStore(favourites).length;
-  const mine = useLoaded(async () => (await directory.me()).groups, []).value ?? me.groups;
+  const all = useCounts(me.directory ? everybody : undefined);
+  // The node does not push teams. They are read again when the number of people changes by about a tenth, as after an import.
+  const magnitude = Math.round(Math.log(all.total + 1) * 10);
+  const mine = useLoaded(async () => (await directory.me()).groups ?? [], [magnitude]).value ?? me.groups;
   const { value: page } = useLoaded(async (signal) => {
     if (q) await typingEnded(signal);
     return me.directory ? directory.groups({ q, limit: MOST_TEAMS }) : undefined;
-  }, [q]);
+  }, [q, magnitude]);
   const own = q ? [] : (mine ?? []).slice(0, MOST_TEAMS);
   const others = page?.items.filter(({ id }) => !own.some((group) => group.id === id)) ?? [];
   const item = (href: string, current: boolean, ...content: ComponentChildren[]) => (
     <li key={href}><a href={href} aria-current={current && !q ? 'page' : undefined} onClick={onChosen}>{content}</a></li>
   );
-  const teams = (heading: string, groups: Group[]) => groups.length > 0 && (
+  const teams = (heading: string, groups: Group[]) => groups.length > 0 && !all.error && (
     <>
       <h2>{heading}</h2>
-      <ul>{groups.map(({ id, name }) => item(fragment({ team: id }), view.group === id, <bdi>{name}</bdi>, <Available group={id} />))}</ul>
+      <ul>{groups.map(({ id, name }) => item(fragment({ team: id }), view.group === id, <bdi>{name}</bdi>, <TeamAvailable group={id} />))}</ul>
     </>
   );
   if (!me.directory && !development) return null;
   return (
     <nav class="teams" aria-label={t('teams')}>
       <ul>
-        {me.directory && item('#everybody', view.group === everybody, <Icon name="people" />, <span>{t('everybody')}</span>, <Available group={everybody} />)}
+        {me.directory && item('#everybody', view.group === everybody, <Icon name="people" />, <span>{t('everybody')}</span>, <Available roster={all} />)}
         {item('#favourites', view.list === 'favourites', <Icon name="star" />, <span>{t('favourites')}</span>, starred > 0 && <small>{starred}</small>)}
         {development && item('#accounts', view.list === 'accounts', <Icon name="code" />, <span>{t('accounts')}</span>)}
       </ul>
@@ -50,8 +53,11 @@ export function Teams({ query, onChosen }: { query: string; onChosen(): void }) 
   );
 }
 
-function Available({ group }: { group: string }) {
-  const roster = useGroupRoster(group, {}, { offset: 0, size: 0 });
+const useCounts = (group: string | undefined) => useGroupRoster(group, {}, { offset: 0, size: 0 });
+
+const TeamAvailable = ({ group }: { group: string }) => <Available roster={useCounts(group)} />;
+
+function Available({ roster }: { roster: Roster }) {
   if (roster.loading || roster.error) return null;
   const counts = { n: roster.count('Available'), total: roster.total };
   return (

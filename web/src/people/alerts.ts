@@ -3,6 +3,7 @@
 import type { Client } from '@rollcall/sdk';
 import type { Person } from '@rollcall/sdk/directory';
 import { t } from '../language/index.js';
+import { when } from '../language/time.js';
 import { SavedStore } from '../store.js';
 import { announce } from '../ui/Notices.js';
 import { isFree } from './status.js';
@@ -40,9 +41,14 @@ export class Alerts extends SavedStore<Record<string, string>> {
   #fire(user: string): void {
     const name = this.value[user];
     if (name === undefined) return;
-    this.remove(user);
     const text = t('isAvailable', { name });
-    announce(text);
+    const [reword, time] = [announce(text), when(Date.now())];
+    const endWatch = this.client.watch([user], (presence) => {
+      if (isFree(presence)) return;
+      reword(t('wasAvailable', { name, time }));
+      queueMicrotask(() => endWatch());
+    });
+    this.remove(user);
     void notify(text, user);
   }
 }

@@ -1,5 +1,5 @@
-// Finds the names of users. Those whom the directory does not list have the name under which they were added in this
-// browser, because a node stores no names outside of the directory.
+// Finds the names of users. Those whom the directory does not list have the name under which they were added or last
+// listed in this browser, because a node stores no names outside of the directory.
 
 import type { Directory, Me, Person } from '@rollcall/sdk/directory';
 import { t } from '../language/index.js';
@@ -22,13 +22,14 @@ export class Contacts {
   }
 
   remember({ user, name }: Person): void {
-    this.#names.set({ ...this.#names.value, [user]: name });
+    if (this.#names.value[user] !== name) this.#names.set({ ...this.#names.value, [user]: name });
   }
 
   /** Returns a person for each user, in the order of their names. */
   async lookUp(users: string[]): Promise<Person[]> {
     const own = this.me.directory ? users.filter((user) => !isExternal(user)) : [];
     const listed = new Map((await this.directory.lookUp(own)).map((person) => [person.user, person]));
+    for (const person of listed.values()) this.remember(person);
     return users.map((user) => listed.get(user) ?? this.#unlisted(user)).sort((a, b) => a.name.localeCompare(b.name));
   }
 

@@ -4,7 +4,7 @@
 import type { Availability, WatchedPresence } from '@rollcall/sdk';
 import type { Person } from '@rollcall/sdk/directory';
 import { watchGroup, type GroupView } from '@rollcall/sdk/groups';
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { useConnection, useLoaded, usePresences } from '../connection.js';
 
 /** The states by which people are counted and filtered. */
@@ -13,6 +13,7 @@ export const states = {
   Busy: ['Busy', 'BusyIdle', 'DoNotDisturb'],
   Away: ['Away', 'BeRightBack'],
   Offline: ['Offline'],
+  PresenceUnknown: ['PresenceUnknown'],
 } satisfies Record<string, Availability[]>;
 export type StateName = keyof typeof states;
 
@@ -50,13 +51,16 @@ export interface Roster {
   error?: Error;
 }
 
-export function useGroupRoster(group: string | undefined, filter: Filter, range: Range): Roster {
+const RETRY_AFTER = 10_000; // ms until a watch that the node has ended is tried again; its group or directory may be back
+
+/** `among` selects the members by availability while the filter has no state. */
+export function useGroupRoster(group: string | undefined, filter: Filter, range: Range, among?: Availability[]): Roster {
   const { client } = useConnection();
   const [latest, setLatest] = useState<{ group: string; view: GroupView }>();
   const watch = useRef<ReturnType<typeof watchGroup>>(undefined);
   const wanted = useMemo(
-    () => ({ ...range, availability: filter.state && states[filter.state], location: filter.place && [filter.place] }),
-    [range.offset, range.size, filter.state, filter.place],
+    () => ({ ...range, availability: filter.state ? states[filter.state] : among, location: filter.place && [filter.place] }),
+    [range.offset, range.size, filter.state, filter.place, among],
   );
   useLayoutEffect(() => watch.current?.show(wanted), [wanted]);
   useLayoutEffect(() => {
@@ -69,9 +73,15 @@ export function useGroupRoster(group: string | undefined, filter: Filter, range:
     };
   }, [client, group]);
   const view = latest?.group === group ? latest?.view : undefined;
+  useEffect(() => {
+    if (!view?.error || view.error.retryAfterMs) return;
+    const timer = setTimeout(() => watch.current?.show(wanted), RETRY_AFTER);
+    return () => clearTimeout(timer);
+  }, [view?.error, wanted]);
+  const pending = (state: StateName) => (state === 'PresenceUnknown' && view?.pending) || 0;
   return {
     total: view?.total ?? 0,
-    count: (state) => states[state].reduce((sum, availability) => sum + (view?.counts[availability] ?? 0), 0),
+    count: (state) => states[state].reduce((sum, availability) => sum + (view?.counts[availability] ?? 0), 0) - pending(state),
     countAt: (place) => view?.locations[place] ?? 0,
     matching: view?.matching ?? 0,
     at(index) {
@@ -80,6 +90,35 @@ export function useGroupRoster(group: string | undefined, filter: Filter, range:
     },
     loading: !view,
     error: view?.error,
+  };
+}
+
+const online = [...states.Available, ...states.Busy, ...states.Away];
+const notOnline = [...states.Offline, ...states.PresenceUnknown];
+const MOST_BY_NAME = 50; // a group of up to this size stays in name order, so that everybody keeps their place
+
+/** Is like `useGroupRoster`, but a large group has those who are online first. Each of the two parts is a watch. */
+export function useOnlineFirst(group: string | undefined, filter: Filter, range: Range): Roster {
+  const [large, setLarge] = useState(false);
+  const split = large && !filter.state;
+  const first = useGroupRoster(group, filter, range, split ? online : undefined);
+  const offset = range.offset - first.matching;
+  const beyond = { offset: Math.max(0, offset), size: offset + range.size > 0 ? range.size : 0 };
+  const rest = useGroupRoster(split ? group : undefined, filter, beyond, notOnline);
+  useLayoutEffect(() => void (first.loading || setLarge(first.total > MOST_BY_NAME)), [first.loading, first.total]);
+  if (!split) return first;
+  // The two watches get their frames separately, so for a moment a person may be in both.
+  const shownFirst = new Set(Array.from({ length: range.size }, (_, i) => first.at(range.offset + i)?.person.user));
+  return {
+    ...first,
+    matching: Math.min(first.total, first.matching + rest.matching),
+    at(index) {
+      if (index < first.matching) return first.at(index);
+      const entry = rest.at(index - first.matching);
+      return shownFirst.has(entry?.person.user) ? undefined : entry;
+    },
+    loading: first.loading || (!first.matching && rest.loading && !first.error),
+    error: first.error ?? rest.error,
   };
 }
 

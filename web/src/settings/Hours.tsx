@@ -1,12 +1,13 @@
 // The user's working hours: periods, each with its days of the week.
 
 import type { WorkingHours } from '@rollcall/sdk/schedule';
-import { useState } from 'preact/hooks';
+import { useEffect } from 'preact/hooks';
 import { useConnection, useLoaded } from '../connection.js';
 import { t } from '../language/index.js';
 import { weekday } from '../language/time.js';
+import { Store, useStore } from '../store.js';
 import { Icon } from '../ui/Icon.js';
-import { trouble } from '../ui/Notices.js';
+import { announce, trouble } from '../ui/Notices.js';
 
 type Period = WorkingHours['periods'][number];
 
@@ -14,16 +15,27 @@ const days = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'
 const dateOf = (index: number) => new Date(2024, 0, 1 + index); // 1 January 2024 was a Monday
 const usual: Period = { days: days.slice(0, 5), start: '09:00', end: '17:00' };
 
+/** The form's content. Unsaved hours stay here while the dialog is closed. */
+const draft = new Store<(WorkingHours & { saved?: boolean }) | undefined>(undefined);
+let saving: Promise<unknown> | undefined;
+
+async function leaveForm(): Promise<void> {
+  await saving;
+  if (draft.value?.saved) draft.set(undefined);
+  else if (draft.value) announce(t('hoursUnsaved'));
+}
+
 export function Hours() {
   const { schedule } = useConnection();
   const { value: stored, error } = useLoaded(() => schedule.workingHours(), []);
-  const [edited, setEdited] = useState<WorkingHours & { saved?: boolean }>();
+  const edited = useStore(draft);
+  useEffect(() => () => void leaveForm(), []);
   const periods = (edited ?? stored)?.periods ?? [];
   const timeZone = (edited ?? stored)?.timeZone || Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const edit = (changed: Period[], zone = timeZone) => setEdited({ timeZone: zone, periods: changed });
+  const edit = (changed: Period[], zone = timeZone) => draft.set({ timeZone: zone, periods: changed });
   const save = () => {
     const hours = { timeZone, periods: periods.filter((period) => period.days.length) };
-    schedule.setWorkingHours(hours).then(() => setEdited({ ...hours, saved: true }), trouble);
+    saving = schedule.setWorkingHours(hours).then(() => draft.set({ ...hours, saved: true }), trouble);
   };
   return (
     <section>
@@ -40,6 +52,7 @@ export function Hours() {
               </select>
             )}
             <span class="muted end" role="status">{edited?.saved && t('saved')}</span>
+            {edited && !edited.saved && <button type="button" class="quiet" onClick={() => draft.set(undefined)}>{t('discard')}</button>}
             {edited && <button class={edited.saved ? '' : 'primary'}>{t('save')}</button>}
           </div>
         </form>
@@ -54,7 +67,7 @@ function PeriodFields({ period, onChange }: { period: Period; onChange(period?: 
   return (
     <div class="line wrap">
       <div class="days">
-        {days.map((day, i) => <button type="button" aria-label={weekday(dateOf(i), 'long')} aria-pressed={period.days.includes(day)} onClick={() => toggle(day)}>{weekday(dateOf(i))}</button>)}
+        {days.map((day, i) => <button type="button" title={weekday(dateOf(i), 'long')} aria-pressed={period.days.includes(day)} onClick={() => toggle(day)}>{weekday(dateOf(i))}</button>)}
       </div>
       <input type="time" required aria-label={t('from')} value={period.start} onInput={(event) => onChange({ ...period, start: event.currentTarget.value })} />
       <input type="time" required aria-label={t('to')} value={period.end.replace('24:', '00:')} onInput={(event) => onChange({ ...period, end: event.currentTarget.value.replace('00:00', '24:00') })} />
