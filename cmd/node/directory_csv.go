@@ -17,6 +17,7 @@ import (
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/internal/admin"
+	"rollcall/internal/directory"
 	"rollcall/internal/directory/csvfile"
 )
 
@@ -29,7 +30,7 @@ type DirectoryImport struct {
 	Column        []string `sep:"none" placeholder:"FIELD=HEADER" help:"Take a field from this column; FIELD= leaves it out. Fields: id, displayName, givenName, familyName, mail, addresses, userName, title, department, phone, office, timeZone, active, inactive, groups."`
 	Groups        string   `default:"auto" enum:"auto,column,departments,both,none" help:"What makes groups: column, departments, both or none. auto takes a groups column if there is one, and else departments."`
 	SkipUnnamed   bool     `help:"Leave out the rows whose user column is empty, such as service accounts, instead of refusing the file."`
-	RemoveMissing *int     `placeholder:"N" help:"Remove the people from earlier files who are not in this one. If there are more than N, nothing is imported."`
+	RemoveMissing *int     `placeholder:"N" help:"Remove the people from earlier files who are not in this one, and keep them signed out. If there are more than N, nothing is imported."`
 }
 
 // Run sends the file to a node, which reads and applies it.
@@ -51,7 +52,9 @@ func (c *DirectoryImport) Run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
 	defer cancel()
 	var report admin.ImportReport
-	if err := c.Send(ctx, http.MethodPost, path, bytes.NewReader(data), &report); err != nil {
+	if err := c.Send(ctx, http.MethodPost, path, bytes.NewReader(data), &report); errors.Is(err, adminapi.ErrOutcomeUnknown) && !c.DryRun {
+		return fmt.Errorf("%w\nTo check, repeat the command with --dry-run: it finds nothing to change if the file was imported. Importing it again does no harm", err)
+	} else if err != nil {
 		return err
 	}
 	return printReport(&c.Inquiry, &report, func(w io.Writer, r *admin.ImportReport) {
@@ -112,18 +115,28 @@ func drawImport(w io.Writer, r *admin.ImportReport) {
 			display.Line(w, "%s: %d.", note.text, note.count)
 		}
 	}
+	drawReactivated(w, r.Reactivated)
+	if r.KeptOut.Count > 0 {
+		display.Line(w, "Still deactivated: %s. To let them sign in, write yes in a column Active.", r.KeptOut.String())
+	}
 	names := strings.Join(r.MissingNames, "; ")
 	if r.Missing > len(r.MissingNames) {
 		names += "; and more"
 	}
 	if r.Removed > 0 {
-		display.Line(w, "Removed, because they are not in the file: %s.", names)
+		display.Line(w, "Removed and signed out, because they are not in the file: %s.", names)
 	} else if r.Missing > 0 {
-		display.Line(w, "Kept, although they are not in the file: %s. To remove them: --remove-missing %d.", names, r.Missing)
+		display.Line(w, "Kept, although they are not in the file: %s. To remove them and sign them out: --remove-missing %d.", names, r.Missing)
 	}
 	writeWarnings(w, r.Warnings)
 	if r.DryRun {
 		display.Line(w, "This was a dry run: nothing has changed.")
+	}
+}
+
+func drawReactivated(w io.Writer, people directory.Mentions) {
+	if people.Count > 0 {
+		display.Line(w, "! Reactivated, and can sign in again: %s.", people.String())
 	}
 }
 

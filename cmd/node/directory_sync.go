@@ -15,7 +15,7 @@ import (
 type DirectorySync struct {
 	Inquiry       `embed:""`
 	DryRun        bool `help:"Show what would change, and change nothing."`
-	RemoveMissing bool `help:"Delete the people and groups that LDAP no longer lists, however many."`
+	RemoveMissing bool `help:"Delete the people and groups that LDAP no longer lists, however many. The people stay signed out."`
 }
 
 // Run makes the node read its LDAP server now.
@@ -36,6 +36,7 @@ func (c *DirectorySync) Run(ctx context.Context) error {
 func (c *DirectorySync) draw(w io.Writer, r *ldapsync.Report) {
 	display.Line(w, "LDAP lists %s and %s.", display.People(r.People), display.Quantity(r.Groups, "group"))
 	display.Line(w, "People: %d added, %d updated, %d deleted. Memberships: %d added, %d removed.", r.Added, r.Updated, r.Deleted, r.Joined, r.Left)
+	drawReactivated(w, r.Reactivated)
 	for _, warning := range r.Warnings {
 		display.Line(w, "Warning: %s", warning)
 	}
@@ -46,7 +47,9 @@ func (c *DirectorySync) draw(w io.Writer, r *ldapsync.Report) {
 	case r.HeldBack:
 		display.Line(w, "Too many people or groups are missing (%s), so all were kept. If they have left, use --remove-missing.", display.People(r.Missing))
 	case r.Missing > 0 && !c.RemoveMissing:
-		display.Line(w, "No longer listed, and deactivated: %d. --remove-missing deletes them.", r.Missing)
+		display.Line(w, "No longer listed, and deactivated: %d. --remove-missing deletes their details.", r.Missing)
+	case r.Missing > 0:
+		display.Line(w, "The deleted people stay signed out until LDAP lists them again.")
 	}
 	if c.DryRun {
 		display.Line(w, "This was a dry run: nothing has changed.")

@@ -21,8 +21,8 @@ func TestDirectorySyncSaysWhatItDid(t *testing.T) {
 	}{
 		{},
 		{flags: DirectorySync{DryRun: true}, want: "This was a dry run: nothing has changed.\n"},
-		{missing: 7, want: "No longer listed, and deactivated: 7. --remove-missing deletes them.\n"},
-		{missing: 7, flags: DirectorySync{RemoveMissing: true}},
+		{missing: 7, want: "No longer listed, and deactivated: 7. --remove-missing deletes their details.\n"},
+		{missing: 7, flags: DirectorySync{RemoveMissing: true}, want: "The deleted people stay signed out until LDAP lists them again.\n"},
 		{missing: 7, heldBack: true, want: "Too many people or groups are missing (7 people), so all were kept. If they have left, use --remove-missing.\n"},
 		{problems: 3, warnings: []string{"uid=ada: bad mail"}, want: "Warning: uid=ada: bad mail\nAnd 2 more warnings.\n"},
 	} {

@@ -8,7 +8,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -16,6 +18,7 @@ import (
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/directory"
+	"rollcall/internal/skip"
 	"rollcall/presence"
 )
 
@@ -68,8 +71,53 @@ func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
 	one.until("^401", func() string { return one.readAlice(key) })
 	one.says("keys list --personal", "^0 keys")
 	edge.says("keys list --personal", "^0 keys")
+	one.has(one.run("directory import "+saveCSV(t, head+alice+"\n")), "Still deactivated: Alice Adler")
+	one.has(one.run("directory import --dry-run "+onlyAlice), "Reactivated, and can sign in again: Alice Adler")
 	one.has(one.run("directory remove alice@example.com"), "Removed Alice Adler.*\n! This person was deactivated")
 	one.has(one.readAlice(key), "^401")
+}
+
+func TestImportThatIsNotAnsweredHasAnUnknownOutcome(t *testing.T) {
+	dying := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer dying.Close()
+	c := DirectoryImport{File: saveCSV(t, "Email\nada@example.com\n")}
+	c.Admin = dying.URL
+	if said := fmt.Sprint(c.Run(t.Context())); !strings.Contains(said, "outcome is unknown") || !strings.Contains(said, "--dry-run") {
+		t.Errorf("after the request was sent: %s", said)
+	}
+	dying.Close()
+	if said := fmt.Sprint(c.Run(t.Context())); !strings.Contains(said, "no node answers") {
+		t.Errorf("without a connection: %s", said)
+	}
+}
+
+// The guide's commands run as they are printed, with this node's address and tenant.
+func TestCurlCommandsOfTheGuideWork(t *testing.T) {
+	if _, err := exec.LookPath("curl"); err != nil {
+		skip.OutsideCI(t, "curl is not installed: tools/need curl")
+	}
+	guide, err := os.ReadFile("../../docs/organisation.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := startNamed(t)
+	_, key := n.run("keys", "create", "guide", "--scope", "write", "--scope", "policy")
+	_, status := n.run("directory", "status")
+	here := strings.NewReplacer("https://presence.example.com", n.url, "TENANT", regexp.MustCompile(`[0-9a-f-]{36}`).FindString(status))
+	commands := regexp.MustCompile(`(?m)^ *curl (.*\\\n)*.*`).FindAllString(string(guide), -1)
+	if len(commands) == 0 {
+		t.Fatal("the guide has no curl command")
+	}
+	for _, command := range commands {
+		if !strings.Contains(command, "https://presence.example.com") {
+			t.Fatalf("%s does not name the example's address", command)
+		}
+		c := exec.CommandContext(t.Context(), "sh", "-c", here.Replace(command)+" --silent --show-error --fail-with-body --noproxy '*'")
+		c.Env = append(os.Environ(), "KEY="+strings.TrimSpace(key), "key="+strings.TrimSpace(key))
+		if out, err := c.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v: %s", command, err, out)
+		}
+	}
 }
 
 func TestImportTakesTheColumnOfTheIssuersUserClaim(t *testing.T) {

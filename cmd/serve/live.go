@@ -67,6 +67,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	}
 	l.observe(m.node.Registerer())
 	m.warn(warnings)
+	m.node.OnFirstPerson(m.userIDs.usersStored)
 	if m.node.HasUsers() {
 		m.userIDs.usersStored()
 	}

@@ -10,6 +10,9 @@ import (
 
 	"rollcall/cmd/internal/userids"
 	"rollcall/gateway/auth"
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/directory"
+	"rollcall/presence"
 )
 
 // ran starts a node with a configuration file, passes it to use, and closes it. It returns the error of the start.
@@ -39,6 +42,26 @@ func TestEveryFieldOfAMappingIsRemembered(t *testing.T) {
 		if _, ok := reflect.TypeFor[userids.Scheme]().FieldByName(field.Name); !ok {
 			t.Errorf("userids.Scheme lacks %s", field.Name)
 		}
+	}
+}
+
+func TestPeopleOfTheDirectoryCountAsStoredUsers(t *testing.T) {
+	t.Chdir(t.TempDir())
+	file, _ := issuerWithToken(t)
+	if err := ran(t, file, func(m *Main) {
+		people, tenant := m.node.Front.Directory, devissuer.HomeTenant
+		ada, _ := presence.NamedUser(tenant, "ada")
+		if err := people.SetEnabled(t.Context(), tenant, true); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := people.Apply(t.Context(), tenant, directory.Change{People: []directory.Person{{User: ada, Source: directory.CSV}}}); err != nil {
+			t.Fatal(err)
+		}
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if said := fmt.Sprint(ran(t, file+"\nuser-claim: name", func(*Main) {})); !strings.Contains(said, "strangers") {
+		t.Errorf("got %s, want a refusal of the new user claim", said)
 	}
 }
 

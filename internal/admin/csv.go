@@ -48,6 +48,9 @@ type ImportReport struct {
 	Managed     int `json:"managed"` // number of people left unchanged because SCIM or LDAP provides them
 	Skipped     int `json:"skipped"` // rows that name no user
 
+	Reactivated directory.Mentions `json:"reactivated,omitzero"`
+	KeptOut     directory.Mentions `json:"keptOut,omitzero"` // deactivated people of whom the file does not say whether they are active
+
 	Missing      int      `json:"missing"`      // people from earlier files who are not in this one
 	MissingNames []string `json:"missingNames"` // the names of the first few missing people
 
@@ -106,7 +109,7 @@ func (a *directoryRoutes) importFile(w http.ResponseWriter, q *query) {
 	report, err := a.runImport(r.Context(), &request, data)
 	if !request.dryRun {
 		q.audit("directory imported", "tenant", request.tenant.String(), "outcome", outcomeOf(err),
-			"added", report.Added, "updated", report.Updated, "removed", report.Removed)
+			"added", report.Added, "updated", report.Updated, "removed", report.Removed, "reactivated", report.Reactivated.Count)
 	}
 	writeReport(w, a.front, report, err)
 }
@@ -147,6 +150,7 @@ func (a *directoryRoutes) runImport(ctx context.Context, r *importRequest, data 
 		if planned, err = file.Import(s, r.maxRemovals); err != nil {
 			return c, refusedFile(err)
 		}
+		report.Reactivated = s.Reactivated(&planned.Change)
 		return planned.Change, nil
 	}
 	var summary directory.Summary
@@ -190,7 +194,10 @@ func (a *directoryRoutes) planImport(tenant presence.TenantID, derive func(*dire
 
 func (r *ImportReport) count(file *csvfile.File, planned *csvfile.Import, s directory.Summary) {
 	r.Layout, r.People, r.Skipped = file.Layout, file.People(), file.Skipped
-	r.Managed, r.Deactivated, r.Missing = planned.Managed, planned.Deactivated, len(planned.Missing)
+	r.Managed, r.Deactivated, r.KeptOut, r.Missing = planned.Managed, planned.Deactivated, planned.KeptOut, len(planned.Missing)
+	if file.IsExport() {
+		r.UserClaim = ""
+	}
 	r.Added, r.Updated, r.Unchanged, r.Removed = s.Added, s.Updated, s.Unchanged, s.Deleted
 	r.GroupsAdded, r.GroupsRemoved, r.Joined, r.Left = s.GroupsAdded, s.GroupsDeleted, s.Joined, s.Left
 	for _, p := range planned.Missing[:min(len(planned.Missing), maxMissingNames)] {

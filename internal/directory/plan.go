@@ -10,10 +10,13 @@ import (
 // Whatever equals the stored state is not written.
 type Change struct {
 	DeletePeople []presence.UserID // people to delete, with their memberships and photos; unknown ones are ignored
-	DeleteGroups []string          // groups to delete, with their memberships; unknown ones are ignored
+	// Leavers are deleted like DeletePeople, but stay signed out: an inactive entry with only the user id remains. A source
+	// that drops a person must use this list.
+	Leavers      []presence.UserID
+	DeleteGroups []string // groups to delete, with their memberships; unknown ones are ignored
 	// People adds or replaces whole entries. An entry from token claims is ignored if the user has one from a listed
 	// source. If another user's entry has the same Source and SourceID, that entry is moved to the new user, with its
-	// memberships and its photo.
+	// memberships and its photo. If the new entry is inactive, the former user stays signed out, like a leaver.
 	People  []Person
 	Groups  []Group
 	Members []Members

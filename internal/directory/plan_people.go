@@ -5,14 +5,18 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 func (p *planner) deletePeople(c *Change) error {
 	seen := map[string]bool{}
-	for _, id := range c.DeletePeople {
+	for i, id := range slices.Concat(c.Leavers, c.DeletePeople) {
 		if u := p.Result.user(id); u.shown() != nil && !seen[u.mri] {
 			seen[u.mri] = true
 			p.deleteUser(u)
+			if i < len(c.Leavers) {
+				p.lockOut(id)
+			}
 			p.Summary.Deleted++
 		}
 	}
@@ -95,6 +99,9 @@ func (p *planner) putPerson(person *Person, rows map[string]bool) (changed bool,
 			return false, refuse(ErrConflict, "user", "%s has another entry from this source", r.mri)
 		}
 		p.move(s.user(s.id(former.mri())), r.mri)
+		if person.Inactive {
+			p.lockOut(s.id(former.mri()))
+		}
 		p.Summary.Updated++
 	case u.shown() != nil:
 		p.Summary.Updated++

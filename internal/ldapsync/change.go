@@ -14,7 +14,8 @@ func tooMany(missing, remaining int) bool {
 	return missing > 0 && remaining == 0 || missing > alwaysAllowed && missing > (missing+remaining)/share
 }
 
-// change returns the change that makes s agree with the listing, and records in the report what is missing.
+// change returns the change that makes s agree with the listing, and records in the report what is missing and
+// who is reactivated. LDAP has no attribute for "active": it says so by listing an account that is not disabled.
 func (l *listing) change(s *directory.Snapshot, removeMissing bool) directory.Change {
 	c := directory.Change{People: slices.Clip(l.people), Photos: l.photos}
 	missing, missingGroups := l.missingPeople(s, &c), l.missingGroups(s)
@@ -28,7 +29,7 @@ func (l *listing) change(s *directory.Snapshot, removeMissing bool) directory.Ch
 	l.report.HeldBack = !removeMissing && (tooMany(leaving, len(l.people)) || tooMany(len(missingGroups), max(len(l.groups), 1)))
 	for _, p := range missing {
 		if removeMissing {
-			c.DeletePeople = append(c.DeletePeople, p.User)
+			c.Leavers = append(c.Leavers, p.User)
 			continue
 		}
 		if l.userNames[strings.ToLower(p.UserName)] {
@@ -44,6 +45,7 @@ func (l *listing) change(s *directory.Snapshot, removeMissing bool) directory.Ch
 		c.Groups = append(c.Groups, g.Group)
 		c.Members = append(c.Members, directory.Members{Group: g.ID, Replace: !l.report.HeldBack, Add: l.members(g)})
 	}
+	l.report.Reactivated = s.Reactivated(&c)
 	return c
 }
 

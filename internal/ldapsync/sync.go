@@ -2,8 +2,8 @@
 //
 // Each sync reads everything and applies the difference as one change. A read that fails or is cut short changes
 // nothing. People who are missing from a complete read are deactivated, unless there are suspiciously many; only an
-// operator's command deletes them. Several nodes may sync at once, because an entry that is unchanged is not written.
-// The package never writes to the LDAP server.
+// operator's command deletes them, and they stay signed out. Several nodes may sync at once, because an entry that is
+// unchanged is not written. The package never writes to the LDAP server.
 package ldapsync
 
 import (
@@ -69,6 +69,8 @@ type Report struct {
 	HeldBack bool     `json:"heldBack"` // too many people or groups are missing, so all of them were kept as they are
 	Problems int      `json:"problems"` // entries and attributes that were skipped
 	Warnings []string `json:"warnings"` // descriptions of the first few problems
+
+	Reactivated directory.Mentions `json:"reactivated,omitzero"`
 }
 
 const (
@@ -144,6 +146,9 @@ func (s *Syncer) Run(ctx context.Context, ready func() error, log *slog.Logger) 
 		wait, retry = s.config.Interval, retryInterval
 		if r.Added+r.Updated+r.Deleted+r.Joined+r.Left > 0 {
 			log.Info("synced from LDAP", "people", r.People, "groups", r.Groups, "added", r.Added, "updated", r.Updated, "joined", r.Joined, "left", r.Left)
+		}
+		if r.Reactivated.Count > 0 {
+			log.Info("LDAP lists deactivated people as active, so they can sign in again", "count", r.Reactivated.Count)
 		}
 		if r.HeldBack {
 			log.Warn(`LDAP lists far fewer people or groups than before, so the missing ones were kept. If they have left, run "rollcall directory sync --remove-missing"`,

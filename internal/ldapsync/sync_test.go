@@ -183,8 +183,17 @@ func TestLeaversAreDeactivatedUnlessTooManyAreMissing(t *testing.T) {
 		}
 	}
 	s.config.PeopleFilter = "(uid=p1*)"
-	if r := s.sync(Options{RemoveMissing: true}); r.Deleted != 9 || s.store.Of(tenant).Counts().People != 11 || s.store.Of(tenant).Counts().Inactive != 0 || len(s.members("team")) != 1 {
+	if r := s.sync(Options{RemoveMissing: true}); r.Deleted != 9 || s.store.Of(tenant).Counts().People != 11 || s.store.Of(tenant).Counts().Inactive != 9 || len(s.members("team")) != 1 {
 		t.Errorf("on request: %+v, %+v", r, s.store.Of(tenant).Counts())
+	}
+	for _, uid := range []string{"p0", "p2"} {
+		if p := s.person(uid); !p.Inactive || p.UserName != "" {
+			t.Errorf("%s: got %+v, want an inactive entry without details", uid, p)
+		}
+	}
+	s.config.PeopleFilter = "(|(uid=p1*)(uid=p2))"
+	if r := s.sync(Options{}); r.Reactivated.Count != 1 || r.Missing != 0 || s.person("p2").Inactive {
+		t.Errorf("listed again: %+v, %+v", r, s.person("p2"))
 	}
 }
 

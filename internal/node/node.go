@@ -370,10 +370,10 @@ func (n *Node) Reconfigure(limits front.Limits, origins []string) {
 	}
 }
 
-// HasUsers reports whether the node's store holds any user. It is false if the store cannot be read.
+// HasUsers reports whether the node's store holds any user, or a directory any person. An unreadable store counts as empty.
 func (n *Node) HasUsers() bool {
 	shards, err := n.store.Shards()
-	return err == nil && len(shards) > 0
+	return err == nil && len(shards) > 0 || hasPeople(n.directory)
 }
 
 // Registerer returns the node's metrics registry, to which the surrounding program can add metrics.

@@ -5,6 +5,7 @@ import (
 
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/claimsync"
+	"rollcall/internal/directories"
 	"rollcall/internal/directory"
 	"rollcall/presence"
 )
@@ -36,3 +37,23 @@ func (n *Node) recordSignIns(ctx context.Context) {
 	defer n.panics.All("the record of sign-ins")
 	n.signIns.Run(ctx)
 }
+
+// OnFirstPerson registers f to be called whenever an empty directory gets a person. Writes to that directory wait for f.
+func (n *Node) OnFirstPerson(f func()) {
+	n.directory.OnChange(func(e directory.Event) {
+		if isEmpty(e.Before) && !isEmpty(e.After) {
+			f()
+		}
+	})
+}
+
+func hasPeople(d *directories.Service) bool {
+	for _, t := range d.Tenants() {
+		if !isEmpty(d.Of(t)) {
+			return true
+		}
+	}
+	return false
+}
+
+func isEmpty(s *directory.Snapshot) bool { return s.Counts().People+s.Counts().Inactive == 0 }

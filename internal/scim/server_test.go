@@ -221,6 +221,26 @@ func TestDeletedUserStaysSignedOutUntilCreatedAgain(t *testing.T) {
 	}
 }
 
+func TestOnlyAnExplicitValueEndsADeactivation(t *testing.T) {
+	s := newSender(t)
+	user := s.create("Users", `{"userName":"ada","active":false}`)
+	for _, r := range [][2]string{
+		{"PUT", `{"userName":"ada"}`}, {"PUT", `{"userName":"ada","active":null}`}, {"PATCH", patch(`{"op":"remove","path":"active"}`)},
+		{"PUT", `{"userName":"renamed"}`},
+	} {
+		if answer := s.expect(http.StatusOK, r[0], user, r[1]); answer.get("active") != false || !s.person("ada").Inactive {
+			t.Errorf("%s: got %v and %+v", r, answer, s.person("ada"))
+		}
+	}
+	s.expect(http.StatusNoContent, "DELETE", user, "")
+	if user = s.create("Users", `{"userName":"renamed"}`); !s.person("renamed").Inactive {
+		t.Error("creating the person again without active has ended the deactivation")
+	}
+	if s.expect(http.StatusOK, "PUT", user, `{"userName":"renamed","active":true}`); s.person("renamed").Inactive {
+		t.Error("the person is still signed out")
+	}
+}
+
 func TestAddressChoosesTheAttributeThatIdentifiesUsers(t *testing.T) {
 	s := newSender(t)
 	s.expect(http.StatusCreated, "POST", "/by-username/Users/", `{"userName":"bob","externalId":"00u1"}`)

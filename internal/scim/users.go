@@ -112,7 +112,7 @@ func (r *request) putUser(status int, next func(*directory.Snapshot) (id string,
 		if err != nil {
 			return change, err
 		}
-		photo := takePhoto(resource)
+		photo, stated := takePhoto(resource), resource.get("active") != nil
 		if p, err = r.person(resource); err != nil {
 			return change, err
 		}
@@ -121,6 +121,11 @@ func (r *request) putUser(status int, next func(*directory.Snapshot) (id string,
 		}
 		if p.SourceID = id; id == "" {
 			p.SourceID = newID(r.tenant, p.User.MRI, func(id string) bool { _, ok := s.BySourceID(directory.SCIM, id); return ok })
+		}
+		if !stated && s.WasInactive(&p) {
+			resource.set("active", false)
+			p.Inactive = true
+			p.Extra = pack(resource, &p)
 		}
 		if change.People = []directory.Person{p}; photo != nil {
 			change.Photos = []directory.Photo{{User: p.User, Data: photo}}
@@ -143,14 +148,9 @@ func newID(t presence.TenantID, key string, used func(id string) bool) string {
 	return id
 }
 
-// deleteUser leaves an inactive entry that has only the user id. Without it, deleting a person whom the provider has
-// deactivated would make their tokens valid again.
 func deleteUser(r *request) (int, any, error) {
 	return http.StatusNoContent, nil, r.update(func(s *directory.Snapshot) (directory.Change, error) {
 		p, err := findUser(s, r.PathValue("id"))
-		return directory.Change{
-			DeletePeople: []presence.UserID{p.User},
-			People:       []directory.Person{{User: p.User, Source: directory.Claims, Inactive: true}},
-		}, err
+		return directory.Change{Leavers: []presence.UserID{p.User}}, err
 	})
 }

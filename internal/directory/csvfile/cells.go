@@ -138,7 +138,7 @@ var (
 	inactiveWords = strings.Fields("inactive disabled suspended archived blocked deactivated deprovisioned inaktiv deaktiviert gesperrt archiviert ausgeschieden")
 )
 
-// isInactive reads a value of the field active or inactive. An empty value means that the person is active.
+// isInactive reads a value of the field active or inactive. It returns false for an empty value, which says neither.
 func isInactive(field, headerKey, value string) (bool, error) {
 	const accountDisabled = 2 // a bit of userAccountControl
 	word := directory.Fold(value)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/text/unicode/norm"
+
 	"rollcall/internal/directory"
 	"rollcall/presence"
 )
@@ -16,6 +18,7 @@ type Import struct {
 	Change      directory.Change
 	Managed     int                // people in the file who are left as they are, because SCIM or LDAP provides them
 	Deactivated int                // people who are active so far and inactive in the file
+	KeptOut     directory.Mentions // deactivated people of whom the file does not say whether they are active
 	Missing     []directory.Person // people from earlier files who are not in this one
 
 	file    *File
@@ -35,7 +38,7 @@ type roster struct {
 }
 
 // Import compares the file with the directory. A field for which the file has no column keeps its value. If
-// maxRemovals is not 0, the change removes the missing people, or Import fails if there are more of them.
+// maxRemovals is not 0, the change removes the missing people as leavers, or Import fails if there are more of them.
 func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 	m := &Import{file: f, before: s, present: map[presence.UserID]bool{}, members: map[string]*roster{}, ids: map[string]string{}}
 	for i := range f.rows {
@@ -53,7 +56,7 @@ func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 				"check that the file is complete", len(m.Missing), m.Missing[0].Name(), maxRemovals)
 		}
 		for _, p := range m.Missing {
-			m.Change.DeletePeople = append(m.Change.DeletePeople, p.User)
+			m.Change.Leavers = append(m.Change.Leavers, p.User)
 			for _, id := range s.GroupIDsOf(p.User) {
 				m.roster(id).gone++
 			}
@@ -69,6 +72,14 @@ func (m *Import) addRow(one *row) {
 	old, exists := m.before.Person(p.User)
 	if exists && old.Source.Listed() && old.Source != directory.CSV {
 		m.Managed++
+		m.present[one.person.User] = true // an earlier file may have listed the address in the row's own letter case
+		return
+	}
+	if !one.stated {
+		p.Inactive = m.before.WasInactive(&p)
+	}
+	if old.Source == directory.Claims && m.file.IsExport() && m.isUnedited(one, p, &old) {
+		m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
 		return
 	}
 	if former, ok := m.before.BySourceID(directory.CSV, p.SourceID); ok && old.Source != directory.CSV {
@@ -81,11 +92,23 @@ func (m *Import) addRow(one *row) {
 			m.Deactivated++
 		}
 	}
+	if p.Inactive && !one.stated {
+		m.KeptOut.Add(&p)
+	}
 	m.present[p.User] = true
 	m.Change.People, m.numbers = append(m.Change.People, p), append(m.numbers, one.number)
 	if c := m.file.columns; c.groupsByColumn || c.groupsByDept {
 		m.setGroups(p.User, m.before.GroupIDsOf(old.User), one.groups)
 	}
+}
+
+// isUnedited reports whether a row of an export, read as p, says what the stored entry says. An export also has the
+// people whom no source lists, and importing it must not make them listed.
+func (m *Import) isUnedited(one *row, p directory.Person, old *directory.Person) bool {
+	m.file.columns.keepOthers(&p, old)
+	p.Source = old.Source
+	same := func(read, stored string) bool { return read == norm.NFC.String(stored) }
+	return (len(one.groups) == 0 || !m.file.columns.groupsByColumn) && slices.EqualFunc(exportRow(p, nil), exportRow(*old, nil), same)
 }
 
 // sourceID returns the key by which a later file finds the entry, even if another column then names the user. An id
@@ -135,9 +158,6 @@ func (c *columns) keepOthers(p, old *directory.Person) {
 	}
 	if !c.has(fieldAddresses) {
 		p.Addresses = old.Addresses
-	}
-	if !c.has(fieldActive) && !c.has(fieldInactive) {
-		p.Inactive = old.Inactive
 	}
 	if old.Source == directory.CSV && old.User == p.User {
 		p.Extra = cmp.Or(p.Extra, old.Extra)

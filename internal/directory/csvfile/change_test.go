@@ -42,7 +42,12 @@ func TestRemovalIsBoundedAndSparesOtherSources(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(t, s, "Ada|ada@example.com|Sales|[Sales]", "Sam", "Tom")
+	if c := s.Counts(); c.People != 3 || c.BySource[directory.CSV] != 1 || !s.Deactivated(named("bob@example.com")) || !s.Deactivated(named("eve@example.com")) {
+		t.Errorf("want Ada, Sam and Tom active, and the removed people signed out:\n%s", listed(s))
+	}
+	if text := listed(s); strings.Contains(text, "Bob") || strings.Contains(text, "Samuel") {
+		t.Errorf("want neither Bob's details nor a change to Sam:\n%s", text)
+	}
 	if m.Managed != 1 || s.Counts().Groups != 1 {
 		t.Errorf("got %d people left to SCIM and %d groups, want 1 and 1", m.Managed, s.Counts().Groups)
 	}
@@ -119,5 +124,64 @@ func TestExportStaysTextAndReadsBack(t *testing.T) {
 		if plan, err := s.Plan(m.Change); err != nil || plan.Summary != (directory.Summary{Unchanged: 15}) {
 			t.Errorf("importing the export changes the directory: %+v, %v", plan, err)
 		}
+	}
+}
+
+func TestOnlyAnExplicitValueEndsADeactivation(t *testing.T) {
+	eve := named("eve@example.com")
+	deactivated := mustLoad(t, nil, staff, byMail)
+	removed, _, err := load(deactivated, "Email\nada@example.com\n", byMail, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, before := range []*directory.Snapshot{deactivated, removed} {
+		for text, active := range map[string]bool{
+			"Email\neve@example.com\n": false, "Email,Active\neve@example.com,\n": false, "Email,Disabled\neve@example.com, \n": false,
+			"Email,Active\neve@example.com,yes\n": true, "Email,Active,Disabled\neve@example.com,,no\n": true,
+		} {
+			s, m, err := load(before, text, byMail, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if named := before.Reactivated(&m.Change); s.Active(eve) != active || (named.Count == 1) != active || (m.KeptOut.Count == 1) == active {
+				t.Errorf("%q: active is %v, with %q reactivated and %q kept out", text, s.Active(eve), named, m.KeptOut)
+			}
+		}
+	}
+}
+
+func TestRenamedLeaverStaysSignedOutUnderBothAddresses(t *testing.T) {
+	s := mustLoad(t, nil, "Login,Email,Active\neve,eve@example.com,no\n", byMail)
+	s = mustLoad(t, s, "Login,Email\neve,former.eve@example.com\n", byMail)
+	if !s.Deactivated(named("eve@example.com")) || !s.Deactivated(named("former.eve@example.com")) {
+		t.Errorf("got\n%s", listed(s))
+	}
+}
+
+func TestExportLeavesUnlistedPeopleAloneUnlessEdited(t *testing.T) {
+	twin := directory.Person{User: named("twin"), DisplayName: "Twin", Mail: "ada@example.com", UserName: "ada", Source: directory.Claims, Extra: "{}"}
+	guest := directory.Person{User: named("guest"), DisplayName: "Zoe\u0308", Source: directory.Claims}
+	leaver := directory.Person{User: named("leaver"), Source: directory.Claims, Inactive: true}
+	s := with(t, mustLoad(t, nil, "Name,Login,Email,Team\nAda,ada,ada@example.com,Sales\n", byMail), twin, guest, leaver)
+	var out strings.Builder
+	if err := Write(&out, s, ','); err != nil {
+		t.Fatal(err)
+	}
+	for text, updated := range map[string]int{out.String(): 0, strings.Replace(out.String(), "Zoe", "Chloe", 1): 1} {
+		_, m, err := load(s, text, byMail, 5)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if plan, err := s.Plan(m.Change); err != nil || plan.Summary != (directory.Summary{Updated: updated, Unchanged: 4 - updated}) {
+			t.Errorf("got %+v, %v, want %d updated", plan.Summary, err, updated)
+		}
+	}
+}
+
+func TestPersonWhomSCIMSpellsOtherwiseIsNotMissing(t *testing.T) {
+	const text = "Name,Email\nHal,hal@example.com\n"
+	s := with(t, mustLoad(t, nil, text, byMail), directory.Person{User: named("Hal@example.com"), Mail: "Hal@example.com", Source: directory.SCIM})
+	if _, m, err := load(s, text, byMail, 0); err != nil || len(m.Missing) > 0 {
+		t.Errorf("got %v, and missing people: %v", err, m.Missing)
 	}
 }

@@ -32,6 +32,7 @@ type row struct {
 	number     int
 	person     directory.Person // has only the fields for which the file has columns
 	name       string           // the text from which the user's id is derived; empty if the file has the id
+	stated     bool             // the row says whether the person is active
 	groupsCell string
 	groups     []string
 }
@@ -43,6 +44,9 @@ func (f *File) People() int { return len(f.rows) }
 func (f *File) HasNames() bool {
 	return slices.ContainsFunc(f.rows, func(r row) bool { return r.name != "" })
 }
+
+// IsExport reports whether the file names users by the ids that Write exports, instead of by a claim of their tokens.
+func (f *File) IsExport() bool { return f.columns.keys[f.columns.user] == headerOwnID }
 
 type reader struct {
 	File
@@ -179,7 +183,7 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 	case fieldActive, fieldInactive:
 		var inactive bool
 		inactive, err = isInactive(f.name, headerKey, value)
-		one.person.Inactive = one.person.Inactive || inactive
+		one.person.Inactive, one.stated = one.person.Inactive || inactive, one.stated || value != ""
 	case fieldAddresses:
 		one.person.Addresses = addresses(value)
 	case fieldGroups:

@@ -11,9 +11,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"rollcall/cmd/internal/display"
@@ -73,6 +75,9 @@ func (a Credential) token() (string, error) {
 	return strings.TrimSpace(os.Getenv("ROLLCALL_ADMIN_TOKEN")), err
 }
 
+// ErrOutcomeUnknown is wrapped by the error of a write that was sent and not answered. The node may have applied it.
+var ErrOutcomeUnknown = errors.New("the outcome is unknown")
+
 // Open sends a request and returns the response body, which the caller must close. Any status but 200 is an error.
 func (o *Client) Open(ctx context.Context, method, path string, body io.Reader) (io.ReadCloser, error) {
 	u, err := url.Parse(o.Admin)
@@ -90,8 +95,12 @@ func (o *Client) Open(ctx context.Context, method, path string, body io.Reader) 
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
+	var sent atomic.Bool
+	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
+	res, err := http.DefaultClient.Do(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
+	if err != nil && sent.Load() && method != http.MethodGet {
+		return nil, fmt.Errorf("%w: the request was sent to %s, but no answer came (%w)", ErrOutcomeUnknown, o.Admin, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("no node answers at %s; give the address of its --admin-listen (%w)", o.Admin, err)
 	}
 	if res.StatusCode == http.StatusOK {

@@ -214,7 +214,7 @@ paths:
       <<: *admin
       parameters:
         - {name: dryRun, in: query, description: Report the changes without applying them., schema: *boolean}
-        - {name: removeMissing, in: query, description: "Delete the people and groups that LDAP no longer lists, however many.", schema: *boolean}
+        - {name: removeMissing, in: query, description: "Delete the people and groups that LDAP no longer lists, however many. The people stay signed out.", schema: *boolean}
       responses:
         "200": {description: The result., content: {application/json: {schema: {$ref: "#/components/schemas/SyncReport"}}}}
         default: *error
@@ -311,7 +311,7 @@ paths:
         - {name: column, in: query, description: FIELD=HEADER. An empty header leaves the field out., schema: {type: array, items: *string}}
         - {name: groups, in: query, schema: {type: string, enum: [auto, column, departments, both, none]}}
         - {name: skipUnnamed, in: query, description: Leave out the rows whose user column is empty., schema: *boolean}
-        - {name: removeMissing, in: query, description: "Remove the people from earlier files who are missing, or refuse the file if there are more than this.", schema: *positive}
+        - {name: removeMissing, in: query, description: "Remove the people from earlier files who are missing and keep them signed out, or refuse the file if there are more than this.", schema: *positive}
       requestBody: {required: true, content: {text/csv: {schema: {type: string, format: binary}}}}
       responses:
         "200": {description: The columns and the changes., content: {application/json: {schema: {$ref: "#/components/schemas/ImportReport"}}}}

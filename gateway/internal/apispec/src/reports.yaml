@@ -321,6 +321,12 @@ components:
         heldBack: {type: boolean, description: "Too many people or groups are missing, so all of them were kept."}
         problems: {type: integer, description: The number of entries and attributes that were skipped.}
         warnings: {type: array, items: {type: string}, description: The first problems.}
+        reactivated: &reactivated
+          description: The people who were deactivated and can now sign in again. Missing if there are none.
+          <<: &mentions
+            type: object
+            required: [count, names]
+            properties: {count: *int, names: {type: array, items: {type: string}, description: The first 20 names.}}
     KeyChangeReport:
       type: object
       required: [key, nodes, closed, missing]
@@ -368,6 +374,8 @@ components:
         managed: {type: integer, description: "People who are left as they are, because SCIM or LDAP provides them."}
         skipped: {type: integer, description: Rows that name no person.}
         missing: {type: integer, description: People from earlier files who are not in this one.}
+        reactivated: *reactivated
+        keptOut: {<<: *mentions, description: Deactivated people of whom the file does not say whether they are active. Missing if there are none.}
         layout:
           type: object
           required: [encoding, separator, userColumn, columns, ignored, groupsFrom]

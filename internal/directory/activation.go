@@ -1,0 +1,58 @@
+package directory
+
+import (
+	"fmt"
+	"strings"
+
+	"rollcall/presence"
+)
+
+// lockOut writes the entry that keeps a user signed out after their own entry has gone. It has only the user id, and no
+// listed source owns it.
+func (p *planner) lockOut(id presence.UserID) {
+	p.write(Record{mri: id.MRI, kind: kindClaimed, Value: encodePerson(&Person{User: id, Source: Claims, Inactive: true})})
+}
+
+// WasInactive reports whether an entry that p would replace is inactive: that of p's user, or the one with p's source id.
+// A source that does not say whether p is active must set p.Inactive to the result, because only an explicit "active"
+// ends a deactivation.
+func (s *Snapshot) WasInactive(p *Person) bool {
+	if s.counts.Inactive == 0 {
+		return false
+	}
+	former, _ := s.BySourceID(p.Source, p.SourceID)
+	return former.Inactive || s.Deactivated(p.User)
+}
+
+// Reactivated returns the people whose deactivation the change would end.
+func (s *Snapshot) Reactivated(c *Change) (m Mentions) {
+	for i := range c.People {
+		if p := &c.People[i]; !p.Inactive && s.WasInactive(p) {
+			m.Add(p)
+		}
+	}
+	return m
+}
+
+// Mentions lists people in a report to the operator.
+type Mentions struct {
+	Count int      `json:"count"`
+	Names []string `json:"names"` // the names of the first maxMentioned people
+}
+
+const maxMentioned = 20
+
+// Add counts a person.
+func (m *Mentions) Add(p *Person) {
+	if m.Count++; len(m.Names) < maxMentioned {
+		m.Names = append(m.Names, p.Name())
+	}
+}
+
+func (m Mentions) String() string {
+	names := strings.Join(m.Names, "; ")
+	if more := m.Count - len(m.Names); more > 0 {
+		return fmt.Sprintf("%s; and %d more", names, more)
+	}
+	return names
+}
