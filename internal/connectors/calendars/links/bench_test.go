@@ -75,10 +75,18 @@ func officeCalendar(singles, shift int) []byte {
 	return []byte(calendartest.Document(events...))
 }
 
+// documents returns the benchmark's calendars by path.
+func documents() map[string][]byte {
+	return map[string][]byte{
+		"/small": officeCalendar(120, 0), "/small-moved": officeCalendar(120, 1),
+		"/large": officeCalendar(1300, 0), "/large-moved": officeCalendar(1300, 1),
+	}
+}
+
 // serveBenchmark serves calendars over TLS and accepts publishes, until its input is closed.
 func serveBenchmark() {
 	bodies := map[string][]byte{}
-	for name, document := range map[string][]byte{"/small": officeCalendar(120, 0), "/moved": officeCalendar(120, 1), "/large": officeCalendar(1300, 0)} {
+	for name, document := range documents() {
 		var b bytes.Buffer
 		z := gzip.NewWriter(&b)
 		_, _ = z.Write(document)
@@ -129,20 +137,16 @@ func startServer(b *testing.B) (url string, trust *tls.Config) {
 type counted struct {
 	*source
 	alternates bool
+	moved      uint64 // the digest of the calendar with the other times
 	reads      atomic.Int64
 }
 
 func (c *counted) Fetch(ctx context.Context, w calendars.Window, requests []calendars.Request) []calendars.Result {
 	defer c.reads.Add(1)
-	moved := c.alternates && requests[0].Last != nil && requests[0].Last.State == false
-	if moved {
-		requests[0].Location = strings.Replace(requests[0].Location, "/small", "/moved", 1)
+	if last := requests[0].Last; c.alternates && last != nil && last.State.(version).digest != c.moved {
+		requests[0].Location = strings.Replace(requests[0].Location, "?", "-moved?", 1)
 	}
-	results := c.source.Fetch(ctx, w, requests)
-	if c.alternates && results[0].Reading != nil {
-		results[0].Reading.State = moved
-	}
-	return results
+	return c.source.Fetch(ctx, w, requests)
 }
 
 func usedCPU() time.Duration {
@@ -162,12 +166,14 @@ func BenchmarkRound(b *testing.B) {
 		{"not-modified", "/small?etag", 2 * time.Millisecond},
 		{"sent-again", "/small?", 2 * time.Millisecond},
 		{"all-changed", "/small?", 2 * time.Millisecond},
-		{"large-sent-again", "/large?", 10 * time.Millisecond},
+		{"large-sent-again", "/large?", 6 * time.Millisecond},
+		{"large-all-changed", "/large?", 10 * time.Millisecond},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			connector := Type.New().(*Connector)
 			connector.AllowLoopback, connector.Interval = true, time.Duration(b.N)*c.gap
-			s := &counted{source: connector.newSource(), alternates: c.name == "all-changed"}
+			s := &counted{source: connector.newSource(), alternates: strings.HasSuffix(c.name, "changed")}
+			s.moved = digest(documents()[strings.TrimSuffix(c.path, "?")+"-moved"])
 			s.client.HTTP.Transport.(*http.Transport).TLSClientConfig = trust
 			defer s.client.Close()
 			node := &http.Client{Transport: &http.Transport{TLSClientConfig: trust, MaxIdleConnsPerHost: 32}}

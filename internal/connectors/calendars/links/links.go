@@ -5,9 +5,11 @@
 package links
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"net/http"
 	"net/url"
 	"strings"
@@ -102,8 +104,11 @@ func (s *source) Fetch(ctx context.Context, w calendars.Window, requests []calen
 	return []calendars.Result{{Reading: reading, Err: err}}
 }
 
-// validator is the header of a conditional request.
-type validator struct{ name, value string }
+// version is what is remembered of a download, to recognize the same calendar.
+type version struct {
+	header, value string // the header of a conditional request; empty if the server supports none
+	digest        uint64
+}
 
 func (s *source) get(ctx context.Context, w calendars.Window, r calendars.Request) (reading *calendars.Reading, err error) {
 	u, err := s.policy.Check(r.Location)
@@ -111,27 +116,53 @@ func (s *source) get(ctx context.Context, w calendars.Window, r calendars.Reques
 		return nil, fmt.Errorf("the link %w", err)
 	}
 	req := (&http.Request{Method: http.MethodGet, URL: u, Header: http.Header{"Accept": {"text/calendar, */*;q=0.5"}}}).WithContext(ctx)
+	var last version
 	if r.Last != nil {
-		if v, ok := r.Last.State.(validator); ok {
-			req.Header.Set(v.name, v.value)
+		if last = r.Last.State.(version); last.header != "" {
+			req.Header.Set(last.header, last.value)
 		}
 	}
 	err = s.client.Do(req, func(header http.Header, body []byte) error {
+		next := versionOf(header, body)
+		if next == last {
+			reading = r.Last
+			return nil
+		}
 		reader := s.reader.NewReader(r.Account, w)
 		if err := reader.Read(body); err != nil {
 			return err
 		}
 		reading = reader.Reading()
-		if tag := header.Get("ETag"); tag != "" {
-			reading.State = validator{"If-None-Match", tag}
-		} else if modified := header.Get("Last-Modified"); modified != "" && modified != header.Get("Date") {
-			// A calendar that was modified in the second of the answer could change again with the same time.
-			reading.State = validator{"If-Modified-Since", modified}
-		}
+		reading.State = next
 		return nil
 	})
-	if r.Last != nil && remote.HasStatus(err, http.StatusNotModified) {
+	if last.header != "" && remote.HasStatus(err, http.StatusNotModified) {
 		return r.Last, nil
 	}
 	return reading, err
+}
+
+func versionOf(header http.Header, body []byte) version {
+	v := version{digest: digest(body)}
+	if tag := header.Get("ETag"); tag != "" {
+		v.header, v.value = "If-None-Match", tag
+	} else if modified := header.Get("Last-Modified"); modified != "" && modified != header.Get("Date") {
+		// A calendar that was modified in the second of the answer could change again and keep that time.
+		v.header, v.value = "If-Modified-Since", modified
+	}
+	return v
+}
+
+var digestSeed = maphash.MakeSeed()
+
+// digest hashes a calendar without its DTSTAMP lines, which some servers set to the time of each download.
+func digest(body []byte) uint64 {
+	var h maphash.Hash
+	h.SetSeed(digestSeed)
+	for len(body) > 0 {
+		before, stamp, _ := bytes.Cut(body, []byte("\nDTSTAMP:"))
+		_, _ = h.Write(before) // Writing to a hash never fails.
+		_, body, _ = bytes.Cut(stamp, []byte("\n"))
+	}
+	return h.Sum64()
 }

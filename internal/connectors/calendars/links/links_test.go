@@ -114,6 +114,25 @@ func TestConditionalRequests(t *testing.T) {
 	}
 }
 
+func TestSameCalendarIsNotReadAgain(t *testing.T) {
+	t.Parallel()
+	first := calendartest.Document(calendartest.Event("a", base, 9, 10), calendartest.Event("b", base, 11, 12))
+	h := newHost(t, text(first))
+	s := (&Connector{AllowLoopback: true}).newSource()
+	defer s.client.Close()
+	window, request := calendars.Window{From: base, To: base.Add(24 * time.Hour)}, calendars.Request{Account: calendars.Account{Location: h.URL}}
+	request.Last, _ = s.get(t.Context(), window, request)
+	for body, same := range map[string]bool{
+		strings.ReplaceAll(first, "DTSTAMP:2026", "DTSTAMP:2027"): true,
+		strings.Replace(first, "T120000Z", "T130000Z", 1):         false,
+	} {
+		h.serve(text(body))
+		if got, err := s.get(t.Context(), window, request); err != nil || (got == request.Last) != same {
+			t.Errorf("got %v, %v, want the last reading: %v", got, err, same)
+		}
+	}
+}
+
 func TestFailuresKeepTheCalendarAndNameTheCause(t *testing.T) {
 	t.Parallel()
 	good := calendartest.Document(calendartest.Event("a", base, 9, 10))
