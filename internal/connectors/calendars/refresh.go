@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"rollcall/client"
@@ -22,18 +23,20 @@ const (
 	maxPause = time.Hour
 	// publishAttempts is how often a calendar is sent before it is left for the next round.
 	publishAttempts = 3
+	// throttledPart names the failure in the status while a service throttles all reads.
+	throttledPart = "throttled by the service"
 )
 
 // state is what the connector remembers about one calendar.
 type state struct {
-	account      *Account     // the account that reading belongs to
-	reading      *Reading     // the last successful reading
-	published    *publication // what the node has; nil if that is unknown
-	missingSince time.Time    // since when the source has denied that there is a calendar
-	throttles    int          // the number of consecutive throttled reads
-	throttled    bool         // the last read was throttled
-	removed      bool         // the last job removed the calendar of an account that has left the list
-	problem      string       // the text of the last reported problem
+	account        *Account     // the account that reading belongs to
+	reading        *Reading     // the last successful reading
+	published      *publication // what the node has; nil if that is unknown
+	missingSince   time.Time    // since when the source has denied that there is a calendar
+	throttledSince atomic.Int64 // used only for links
+	throttled      bool         // the last read was throttled
+	removed        bool         // the last job removed the calendar of an account that has left the list
+	problem        string       // the text of the last reported problem
 }
 
 // refresher carries out jobs.
@@ -42,10 +45,12 @@ type refresher struct {
 	settings Settings
 	source   Source
 	metrics  metrics
+
+	serviceThrottledSince atomic.Int64
 }
 
 func newRefresher(env *connectors.Env, settings Settings, source Source) *refresher {
-	return &refresher{env, settings, source, newMetrics(env.Metrics)}
+	return &refresher{env: env, settings: settings, source: source, metrics: newMetrics(env.Metrics)}
 }
 
 func (r *refresher) run(ctx context.Context, j *job) {
@@ -68,6 +73,9 @@ func (r *refresher) run(ctx context.Context, j *job) {
 		}
 		if ctx.Err() != nil {
 			return
+		}
+		if !it.state.throttled && r.throttledSince(it).Swap(0) != 0 {
+			r.env.Status.Fail(throttledPart, nil)
 		}
 		if problem != nil || !it.state.throttled {
 			r.report(it, problem)
@@ -112,7 +120,7 @@ func (r *refresher) accept(ctx context.Context, it *item, reading *Reading) erro
 		outcome = "unchanged"
 	}
 	r.metrics.reads.WithLabelValues(outcome).Inc()
-	s.reading, s.missingSince, s.throttles = reading, time.Time{}, 0
+	s.reading, s.missingSince = reading, time.Time{}
 	if err := r.publish(ctx, it, newPublication(reading.Entries, time.Now())); err != nil {
 		return err
 	}
@@ -124,15 +132,7 @@ func (r *refresher) reject(ctx context.Context, j *job, it *item, err error) err
 	s, now := &it.state, time.Now()
 	if asked, throttled := remote.Throttled(err); throttled {
 		r.metrics.reads.WithLabelValues("throttled").Inc()
-		wait := min(max(asked, minPause<<min(s.throttles, 10)), maxPause)
-		if until := now.Add(wait); until.After(j.notBefore) {
-			j.notBefore = until
-		}
-		s.throttles, s.throttled = s.throttles+1, true
-		if s.reading != nil && wait < r.settings.Interval {
-			return nil
-		}
-		return err
+		return r.throttle(j, it, asked, err)
 	}
 	r.metrics.reads.WithLabelValues("failed").Inc()
 	if _, missing := errors.AsType[NoCalendarError](err); !missing {
@@ -147,6 +147,38 @@ func (r *refresher) reject(ctx context.Context, j *job, it *item, err error) err
 		return cmp.Or(r.publish(ctx, it, newPublication(nil, now)), err)
 	}
 	return err
+}
+
+// throttle pauses the reads after a server has throttled one. asked is the pause that the server wants, if any. It returns
+// err if the calendar has never been read or misses a whole interval, and otherwise nil.
+func (r *refresher) throttle(j *job, it *item, asked time.Duration, err error) error {
+	now := time.Now()
+	since := r.throttledSince(it)
+	since.CompareAndSwap(0, now.UnixNano())
+	// Pausing for as long as the throttling has lasted doubles the pause with each attempt.
+	lasted := now.Sub(time.Unix(0, cmp.Or(since.Load(), now.UnixNano())))
+	wait := min(max(asked, minPause, min(lasted, r.settings.Interval)), maxPause)
+	if until := now.Add(wait); until.After(j.notBefore) {
+		j.notBefore = until
+	}
+	it.state.throttled = true
+	long := lasted+wait >= r.settings.Interval
+	if long && it.id.link == "" {
+		r.env.Status.Fail(throttledPart, err) // Most people's reads now wait, so their own status says nothing.
+	}
+	if long || it.state.reading == nil {
+		return err
+	}
+	return nil
+}
+
+// throttledSince returns the Unix time in nanoseconds since which all reads have been throttled, or 0. Each link has its
+// own, and the accounts of a service share one.
+func (r *refresher) throttledSince(it *item) *atomic.Int64 {
+	if it.id.link != "" {
+		return &it.state.throttledSince
+	}
+	return &r.serviceThrottledSince
 }
 
 // publish sends a calendar to a node, unless the node has it already.

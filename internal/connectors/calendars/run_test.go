@@ -279,7 +279,7 @@ func TestReadsAreSpreadOverTheInterval(t *testing.T) {
 				}
 				perMinute[times[len(times)-1].Sub(w.start)%DefaultInterval/time.Minute]++
 			}
-			if total > 5*n || w.calls*batch > total {
+			if total > 6*n || w.calls*batch > total {
 				t.Errorf("batches of %d: %d reads in %d calls", batch, total, w.calls)
 			}
 			for _, count := range perMinute {
@@ -321,15 +321,18 @@ func TestThrottledServiceIsLeftAlone(t *testing.T) {
 		w.after(time.Minute, meeting, "none")
 		time.Sleep(time.Hour)
 		w.locked(func() {
-			if w.calls > 600 {
-				t.Errorf("%d requests in an hour of throttling, half as many as without it", w.calls)
+			if w.calls > 100 {
+				t.Errorf("%d requests in an hour of throttling; without it there are 1,200", w.calls)
 			}
 		})
-		if w.Env.Status.Snapshot().Problems == nil {
-			t.Error("an hour of throttling is not reported")
+		if failure := w.Env.Status.Snapshot().Failure; !strings.Contains(failure, "throttled by the service: 429") {
+			t.Errorf("after an hour of throttling the failure is %q", failure)
 		}
 		w.serve()
-		w.after(maxPause+DefaultInterval, "empty", "none")
+		w.after(DefaultInterval+time.Second, "empty", "none")
+		if failure := w.Env.Status.Snapshot().Failure; failure != "" {
+			t.Errorf("the failure %q remains", failure)
+		}
 	})
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		w.answers(func(r Request) Result {

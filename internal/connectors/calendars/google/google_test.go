@@ -296,7 +296,7 @@ func TestThrottlingBacksOff(t *testing.T) {
 				for i, at := range g.queries[1:] {
 					waits = append(waits, at.Sub(g.queries[i]))
 				}
-				if fmt.Sprint(waits) != "[5s 10s 20s]" || r.Publishes() != 0 {
+				if fmt.Sprint(waits) != "[5s 5s 10s 20s]" || r.Publishes() != 0 {
 					t.Errorf("status %d: the pauses are %v, with %d publishes", status, waits, r.Publishes())
 				}
 				g.eventsFault = nil
