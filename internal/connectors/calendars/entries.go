@@ -62,19 +62,22 @@ type publication struct {
 	expires time.Time // when the calendar is written again even if it is unchanged
 }
 
-// newPublication returns the nearest of the merged entries that a node accepts in one calendar.
+// newPublication returns the nearest of the merged entries that a node accepts in one calendar. Where it can, it
+// shares their memory, which is most of the connector's.
 func newPublication(entries []client.Entry, now time.Time) *publication {
 	p := &publication{until: now.Add(horizon)}
-	for _, e := range entries {
-		if !e.End.After(now) || !e.Start.Before(p.until) {
-			continue
-		}
-		if len(p.entries) == presence.MaxEntries {
-			p.until = e.Start
-			break
-		}
-		p.entries = append(p.entries, e)
+	ended := func(e client.Entry) bool { return !e.End.After(now) }
+	for len(entries) > 0 && ended(entries[0]) {
+		entries = entries[1:]
 	}
+	if slices.ContainsFunc(entries, ended) {
+		entries = slices.DeleteFunc(slices.Clone(entries), ended)
+	}
+	if len(entries) > presence.MaxEntries && entries[presence.MaxEntries].Start.Before(p.until) {
+		p.until = entries[presence.MaxEntries].Start
+	}
+	n, _ := slices.BinarySearchFunc(entries, p.until, func(e client.Entry, t time.Time) int { return e.Start.Compare(t) })
+	p.entries = entries[:n]
 	p.expires = now.Add(min(rewriteAfter, p.until.Sub(now)/2))
 	return p
 }

@@ -183,9 +183,10 @@ func TestLastReadingIsOfferedOnlyWhileItCoversTheWindow(t *testing.T) {
 func TestEntriesAreMergedAndTheNearestAreKept(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		w.serve(w.entry(presence.Meeting, 10, 11), w.entry(presence.Focus, 9.5, 12), w.entry(presence.Meeting, 9, 10),
-			w.entry(presence.Meeting, 9, 9.5), w.entry(presence.Meeting, 13, 13), w.entry(presence.Meeting, -2, -1))
+			w.entry(presence.Meeting, 9, 9.5), w.entry(presence.Meeting, 13, 13), w.entry(presence.Meeting, -2, -1),
+			w.entry(presence.OutOfOffice, -3, 1), w.entry(presence.Focus, -5, -4))
 		w.People <- people(1)
-		w.after(0, "Meeting 9..11, Focus 9.5..12", "none")
+		w.after(0, "OutOfOffice -3..1, Meeting 9..11, Focus 9.5..12", "none")
 
 		// The limit of entries is reached within four hours, before the usual rewrite.
 		var many []client.Entry

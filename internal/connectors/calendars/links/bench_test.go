@@ -19,6 +19,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -139,9 +140,12 @@ type counted struct {
 	alternates bool
 	moved      uint64 // the digest of the calendar with the other times
 	reads      atomic.Int64
+	running    sync.RWMutex // locked to measure the heap without answers in it
 }
 
 func (c *counted) Fetch(ctx context.Context, w calendars.Window, requests []calendars.Request) []calendars.Result {
+	c.running.RLock()
+	defer c.running.RUnlock()
 	defer c.reads.Add(1)
 	if last := requests[0].Last; c.alternates && last != nil && last.State.(version).digest != c.moved {
 		requests[0].Location = strings.Replace(requests[0].Location, "?", "-moved?", 1)
@@ -202,9 +206,11 @@ func BenchmarkRound(b *testing.B) {
 			if problems := env.Status.Snapshot().Problems; problems != nil {
 				b.Errorf("problems: %v", problems[0])
 			}
+			s.running.Lock()
 			runtime.GC()
 			var memory runtime.MemStats
 			runtime.ReadMemStats(&memory)
+			s.running.Unlock()
 			close(lists)
 			<-done
 			each := (after - before) / time.Duration(readsAfter-readsBefore)

@@ -24,7 +24,7 @@ const (
 	// Timeout is the time that one request may take, including its redirects and its body.
 	Timeout = 30 * time.Second
 	// maxBuffered is the number of bytes that the answers of one Client may occupy together.
-	maxBuffered = 256 << 20
+	maxBuffered = 128 << 20
 	// maxErrorBody is the number of bytes that are read of an answer with an error status.
 	maxErrorBody = 16 << 10
 	firstBuffer  = 32 << 10

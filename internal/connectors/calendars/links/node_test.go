@@ -1,0 +1,85 @@
+package links
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/client"
+	"rollcall/gateway/auth/devissuer"
+	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/apikey"
+	"rollcall/internal/connectors"
+	"rollcall/internal/connectors/calendars"
+	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/presence"
+)
+
+// Two connectors read a link from a real node. The calendar has more entries than the node accepts.
+func TestTwoConnectorsAndANode(t *testing.T) {
+	t.Parallel()
+	n, transport := gatewaytest.Start(t, gatewaytest.Options{}), &http.Transport{}
+	defer transport.CloseIdleConnections()
+	connect := func(token string) *client.API {
+		api, err := client.NewAPI(client.Config{Server: n.URL, Token: client.StaticToken(token), HTTP: &http.Client{Transport: transport}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return api
+	}
+	_, key, err := n.Front.Actors.Keys().Create(t.Context(), apikey.Spec{
+		Tenant: devissuer.HomeTenant, Name: "connectors", Scopes: []string{"Presence.Sources.ReadWrite.All", "Presence.CalendarLinks.Read.All"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	alice, app, now := connect(n.User(t, "alice")), connect(key), time.Now().UTC()
+	var later []string
+	for i := range presence.MaxEntries {
+		later = append(later, calendartest.Event(fmt.Sprint(i), now.Add(time.Duration(i)*time.Minute), 2+i, 3+i))
+	}
+	h := newHost(t, text(calendartest.Document(append(later, calendartest.Event("now", now, -1, 1))...)))
+	if _, err := alice.Publish(t.Context(), client.App{Key: "desk", Availability: presence.Available, Duration: time.Hour}); err != nil {
+		t.Fatal(err)
+	}
+	link, err := alice.Connectors().AddLink(t.Context(), h.URL+secretPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	t.Cleanup(func() {
+		running.Wait()
+		transport.CloseIdleConnections()
+	})
+	for range 2 {
+		c := &Connector{Settings: calendars.Settings{Interval: 200 * time.Millisecond, Concurrency: 1}, AllowLoopback: true}
+		env := connectors.NewEnv("links", app, slog.New(slog.NewTextHandler(t.Output(), nil)), prometheus.NewRegistry())
+		running.Go(func() { _ = c.Run(t.Context(), env) })
+	}
+	await := func(want presence.Activity) {
+		t.Helper()
+		var e client.Explanation
+		if !calendartest.Await(func() bool {
+			time.Sleep(100 * time.Millisecond)
+			e, err = alice.Explain(t.Context(), client.ExplainOptions{})
+			return e.Presence.Activity == want
+		}) || strings.Contains(fmt.Sprint(e), calendartest.Secret) {
+			t.Fatalf("want %v, got %+v, %v", want, e, err)
+		}
+	}
+	await(presence.ActInAMeeting)
+	h.serve(text(calendartest.Document(calendartest.Event("now", now, 1, 2))))
+	await(presence.ActAvailable)
+	h.serve(text(calendartest.Document(calendartest.Event("now", now, -1, 1))))
+	await(presence.ActInAMeeting)
+	if err := alice.Connectors().RemoveLink(t.Context(), link.ID); err != nil {
+		t.Fatal(err)
+	}
+	await(presence.ActAvailable)
+}
