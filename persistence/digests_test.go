@@ -305,13 +305,15 @@ func TestPruneRemovesSpentElements(t *testing.T) {
 	call := presence.Element{
 		Key: presence.CallKey("1"), Stamp: presence.Stamp{Version: versionAt(clock.now())}, Expires: noon.Add(time.Hour).UnixMilli(), Value: presence.Call{Parties: 2},
 	}
-	commit(t, s, Commit{User: alice, Elements: []presence.Element{call}, Version: 1, Wake: noon})
+	calendar := presence.KeyedCalendarKey("work")
+	unfed := presence.Element{Key: calendar, Stamp: call.Stamp, Expires: call.Expires, Value: presence.KeyedCalendar{}}
+	commit(t, s, Commit{User: alice, Elements: []presence.Element{call, unfed}, Version: 1, Wake: noon})
 	for _, step := range []struct {
 		at   time.Duration
 		want []presence.Key
 	}{
-		{time.Hour, []presence.Key{"call/1", "watch/cleared", "watch/expired", "watch/live"}},
-		{time.Hour + time.Minute, []presence.Key{"call/1", "watch/cleared", "watch/live"}},
+		{time.Hour, []presence.Key{calendar, "call/1", "watch/cleared", "watch/expired", "watch/live"}},
+		{time.Hour + time.Minute, []presence.Key{calendar, "call/1", "watch/cleared", "watch/live"}},
 		{25 * time.Hour, []presence.Key{"watch/cleared", "watch/live"}},
 		{merge.KeepCleared, []presence.Key{"watch/live"}},
 	} {

@@ -168,6 +168,9 @@ func (v *explanationView) sources() {
 		if said := []rune(s.Said); len(said) > longest {
 			s.Said = string(said[:longest-1]) + "…"
 		}
+		if s.By != "" {
+			s.Name += " (API key " + s.By + ")"
+		}
 		display.Row(w, s.Name, s.Said, v.clock(s.SaidAt), v.clock(s.Until), s.Node, s.Outcome+": "+s.Reason)
 	}
 	_ = w.Flush() // a strings.Builder cannot fail

@@ -17,6 +17,7 @@ import (
 	"rollcall/cmd/node/internal/agentcmd"
 	"rollcall/cmd/node/internal/calendar"
 	"rollcall/cmd/node/internal/connectorcmd"
+	"rollcall/cmd/node/internal/policycmd"
 	"rollcall/cmd/serve"
 )
 
@@ -30,7 +31,7 @@ type commands struct {
 	Explain Explain `cmd:"" help:"Explain a user's presence, now or at a past time."`
 	Erase   Erase   `cmd:"" help:"Delete users' stored data and history on all nodes."`
 
-	Publish Publish `cmd:"" help:"Publish a user's state or note."`
+	Publish Publish `cmd:"" help:"Publish a user's state, note or calendar."`
 	Watch   Watch   `cmd:"" help:"Watch users in a live table, or as lines if the output is not a terminal."`
 
 	Agent agentcmd.Command `cmd:"" help:"Set your presence from this computer: active, idle, locked, asleep and, if you opt in, in a call."`
@@ -49,8 +50,9 @@ type commands struct {
 	Disconnect  Disconnect  `cmd:"" help:"Close one connection, or those of a user or an application."`
 	Revoke      Revoke      `cmd:"" help:"Refuse a user's or an application's tokens on all nodes; list or lift such revocations."`
 
-	Directory Directory `cmd:"" help:"Turn on, fill and inspect a tenant's directory of people and groups."`
-	Keys      Keys      `cmd:"" help:"Create, list and revoke API keys: fixed secrets for scripts, displays and SCIM."`
+	Directory Directory         `cmd:"" help:"Turn on, fill and inspect a tenant's directory of people and groups."`
+	Policy    policycmd.Command `cmd:"" help:"Show or change a tenant's policy: who is shown to whom, and when."`
+	Keys      Keys              `cmd:"" help:"Create, list and revoke API keys: fixed secrets for scripts, displays and SCIM."`
 
 	Calendar   calendar.Command     `cmd:"" help:"Show how the events of a calendar file count for presence."`
 	Connectors connectorcmd.Command `cmd:"" help:"Run the connectors that read calendars and phones, or show their status."`

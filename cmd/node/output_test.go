@@ -219,6 +219,7 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	lines := [][]string{
 		{"ready", "--wait", "1 minute"}, {"keys", "create", "wall", "--scope", "read"}, {"keys", "list"}, {"keys", "revoke", "wall"},
 		{"connectors", "status"}, {"directory", "on"}, {"directory", "status"}, {"directory", "off", "--yes"}, {"members"}, {"shards"}, {"top"}, {"reload"}, {"check"}, {"restore", "--data", t.TempDir() + "/new", backup},
+		{"policy", "set", "awayAfter=20m"}, {"policy", "show"},
 		{"publish", "--server", n.url, "--token", alice, "--note", "x"}, {"explain", aliceAddress}, {"delivery", aliceAddress, "-n", "1"},
 		{"devices", aliceAddress}, {"connections", "--max-age", "P1D"}, {"disconnect", aliceAddress},
 		{"revoke", aliceAddress, "--reason", planted}, {"erase", aliceAddress}, {"drain"},
@@ -241,7 +242,7 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	// These commands produce a running node, a file, a token or a script, so they have no --json.
 	without := []string{"serve", "token", "config", "backup", "diagnose", "certs", "loadtest", "completion", "man"}
 	for _, command := range kong.Must(&commands{}).Model.Children {
-		if command.Name == "agent" || command.Name == "keys" || command.Name == "connectors" || command.Name == "directory" {
+		if command.Name == "agent" || command.Name == "keys" || command.Name == "connectors" || command.Name == "policy" || command.Name == "directory" {
 			continue // their subcommands have the flag, and are run above or in their own tests
 		}
 		if command.Name == "calendar" {

@@ -22,22 +22,31 @@ import (
 // Publish holds the flags of the publish command.
 type Publish struct {
 	Access       `embed:""`
-	Availability string `help:"Available, Busy, DoNotDisturb, BeRightBack, Away or Offline."`
-	Activity     string `help:"Activity, such as InACall. Optional if the availability has a default activity."`
-	Note         string `help:"Status note, up to 280 characters. An empty one clears the note."`
-	Pinned       bool   `help:"Show the note to those who write to the user."`
-	Duration     string `help:"How long, as 30m or PT30M. Default: 1h for a state, for ever for a note."`
-	Source       string `enum:"auto,client,app,preferred,note" default:"auto" help:"Source of the state: client (while this runs), app, preferred (shows while signed in somewhere), note. auto: whichever sources show the state without a sign-in."`
-	Key          string `default:"node-publish" help:"Session id of an app source."`
-	Clear        bool   `help:"Clear the source. With auto: clear the state; with --note the note; with --note and --availability both."`
-	JSON         bool   `name:"json" help:"Print the result as JSON, one value per line."`
+	Availability string   `help:"Available, Busy, DoNotDisturb, BeRightBack, Away or Offline."`
+	Activity     string   `help:"Activity, such as InACall. Optional if the availability has a default activity."`
+	Note         string   `help:"Status note, up to 280 characters. An empty one clears the note."`
+	Pinned       bool     `help:"Show the note to those who write to the user."`
+	Duration     string   `help:"How long, as 30m or PT30M. Default: 1h for a state, for ever for a note."`
+	Source       string   `enum:"auto,client,app,preferred,note,calendar" default:"auto" help:"Source of the state: client (while this runs), app, preferred (shows while signed in somewhere), note, calendar. auto: whichever sources show the state without a sign-in."`
+	Key          string   `default:"node-publish" help:"Session id of an app source, or the key of one of the user's calendars. A calendar has no key by default."`
+	Entry        []string `sep:"none" placeholder:"KIND,START,END" help:"Entry of a calendar, as 'meeting,9:00,9:30' or 'outOfOffice,2030-07-01,2030-07-14,On leave'. The kinds are meeting, focus and outOfOffice. Repeat it: the entries replace the calendar."`
+	Clear        bool     `help:"Clear the source. With auto: clear the state; with --note the note; with --note and --availability both."`
+	JSON         bool     `name:"json" help:"Print the result as JSON, one value per line."`
 
 	emptyNote bool // --note was given without a text
+	keyGiven  bool
 }
 
-// AfterApply is called by kong. It distinguishes an empty --note from an absent one.
+// AfterApply is called by kong. It distinguishes an empty --note from an absent one, and likewise a --key
+// with the default value.
 func (p *Publish) AfterApply(k *kong.Context) error {
-	p.emptyNote = p.Note == "" && slices.ContainsFunc(k.Path, func(x *kong.Path) bool { return x.Flag != nil && x.Flag.Name == "note" })
+	given := func(name string) bool {
+		return slices.ContainsFunc(k.Path, func(x *kong.Path) bool { return x.Flag != nil && x.Flag.Name == name })
+	}
+	p.emptyNote, p.keyGiven = p.Note == "" && given("note"), given("key")
+	if p.Source == "auto" && len(p.Entry) > 0 {
+		p.Source = "calendar"
+	}
 	return nil
 }
 
@@ -90,6 +99,7 @@ type publication struct {
 	availability presence.Availability
 	activity     presence.Activity
 	duration     time.Duration
+	calendar     client.Calendar
 }
 
 // The minimum and maximum duration of an app session.
@@ -109,7 +119,70 @@ func settableActivities() string {
 	return strings.Join(names, ", ")
 }
 
+// parseCalendar returns the calendar that --key and --entry describe. Times without an offset are in now's time zone.
+func (p *Publish) parseCalendar(now time.Time) (c client.Calendar, err error) {
+	if p.keyGiven {
+		if c.Key = presence.PlainID(p.Key); presence.CheckCalendarKey(c.Key) != nil {
+			return c, fmt.Errorf("--key %q: use 1 to %d letters, digits and :._@+-", p.Key, presence.MaxCalendarKey)
+		}
+	}
+	if len(p.Entry) == 0 && !p.Clear {
+		return c, errors.New("--source calendar needs --entry, or --clear")
+	}
+	for _, text := range p.Entry {
+		e, err := parseEntry(text, now)
+		if err != nil {
+			return c, fmt.Errorf("--entry %q: %w", text, err)
+		}
+		c.Entries = append(c.Entries, e)
+	}
+	return c, nil
+}
+
+// parseEntry parses a calendar entry of the form KIND,START,END[,MESSAGE]. A time of day means today, and an end that
+// is a date includes that day.
+func parseEntry(text string, now time.Time) (e client.Entry, err error) {
+	parts := strings.SplitN(text, ",", 4)
+	if len(parts) < 3 {
+		return e, errors.New("write the kind, the start and the end, as meeting,9:00,9:30")
+	}
+	if e.Kind, err = presence.ParseEntryKind(strings.TrimSpace(parts[0])); err != nil {
+		return e, errors.New("the kind is meeting, focus or outOfOffice")
+	}
+	if e.Start, _, err = entryTime(parts[1], now); err != nil {
+		return e, fmt.Errorf("start: %w", err)
+	}
+	var wholeDay bool
+	if e.End, wholeDay, err = entryTime(parts[2], now); err != nil {
+		return e, fmt.Errorf("end: %w", err)
+	}
+	if wholeDay {
+		e.End = e.End.AddDate(0, 0, 1)
+	}
+	if !e.End.After(e.Start) {
+		return e, errors.New("it does not end after its start")
+	}
+	e.Message = strings.TrimSpace(strings.Join(parts[3:], ""))
+	return e, nil
+}
+
+// entryTime parses the start or end of a calendar entry, and reports whether text is a date without a time of day.
+func entryTime(text string, now time.Time) (t time.Time, wholeDay bool, err error) {
+	in := parse.Reference{Now: now, Zone: now.Location()}
+	if t, err = in.Time(text); err == nil {
+		return t, false, nil
+	}
+	if midnight, dateErr := in.Time(text + " 00:00"); dateErr == nil {
+		return midnight, true, nil
+	}
+	return t, false, err
+}
+
 func (p *Publish) parse() (s publication, err error) {
+	if p.Source == "calendar" {
+		s.calendar, err = p.parseCalendar(time.Now())
+		return s, err
+	}
 	if p.Availability != "" {
 		if s.availability, err = presence.ParseAvailability(p.Availability); err != nil {
 			return s, fmt.Errorf("--availability %s: use Available, Busy, DoNotDisturb, BeRightBack, Away or Offline", p.Availability)
@@ -146,9 +219,12 @@ func (p *Publish) warnOfUnused(stderr io.Writer) {
 		unused     bool
 		flag, when string
 	}{
-		{p.Source == "client" && p.Note != "", "--note", withSource},
-		{p.Source == "note" && p.Availability != "", "--availability", withSource},
-		{p.Source != "app" && p.Source != "auto" && p.Key != "" && p.Key != defaultKey, "--key", withSource},
+		{(p.Source == "client" || p.Source == "calendar") && p.Note != "", "--note", withSource},
+		{(p.Source == "note" || p.Source == "calendar") && p.Availability != "", "--availability", withSource},
+		{p.Source == "calendar" && p.Duration != "", "--duration", withSource},
+		{p.Source != "calendar" && len(p.Entry) > 0, "--entry", withSource},
+		{p.Source == "calendar" && len(p.Entry) > 0 && p.Clear, "--entry", withClear},
+		{p.Source != "app" && p.Source != "auto" && p.Source != "calendar" && p.Key != "" && p.Key != defaultKey, "--key", withSource},
 		{p.Clear && p.Availability != "" && (p.Source != "auto" || !p.aboutNote()), "--availability", withClear},
 		{p.emptyNote && !p.aboutNote(), "An empty --note", "beside --availability"},
 		{p.Clear && p.Duration != "", "--duration", withClear},
@@ -190,9 +266,11 @@ func (s publication) sources(p *Publish) []client.Source {
 		list = []client.Source{preferred}
 	case "auto":
 		list = s.auto(p, app, preferred)
+	case "calendar":
+		list = []client.Source{s.calendar}
 	}
 	switch {
-	case !p.aboutNote():
+	case !p.aboutNote() || p.Source == "calendar":
 	case p.Note == "" && !p.Clear:
 		list = append(list, client.Cleared{Source: note})
 	default:
@@ -261,7 +339,7 @@ func (p *Publish) hold(ctx context.Context, cfg client.Config, s publication, ou
 func describe(s client.Source) string {
 	switch s := s.(type) {
 	case client.Cleared:
-		name, _, _ := strings.Cut(describe(s.Source), ":")
+		name, _, _ := strings.Cut(describe(s.Source), ": ")
 		return name + ": cleared"
 	case client.Device:
 		return "client: " + state(s.Availability, s.Activity)
@@ -269,6 +347,8 @@ func describe(s client.Source) string {
 		return "app: " + state(s.Availability, s.Activity) + " for " + s.Duration.String()
 	case client.Preferred:
 		return "preferred: " + state(s.Availability, s.Activity) + " for " + s.Duration.String()
+	case client.Calendar:
+		return strings.TrimSpace("calendar "+s.Key) + ": " + display.Quantity(len(s.Entries), "event")
 	case client.Note:
 		return fmt.Sprintf("note: %q", s.Text)
 	}

@@ -247,6 +247,31 @@ var limitRows = map[string]limitRow{
 		publish("one-more", `"Away"`)
 		shows("Away")
 	}},
+	"calendars": {cross: func(t *testing.T, n *clocked) {
+		meeting := entryJSON("meeting", n.now(), time.Hour)
+		for i := range presence.MaxCalendars {
+			answers(t, n.publishAs(t, "alice", calendarJSON(fmt.Sprint("c", i), meeting)), 200)
+		}
+		answers(t, n.publishAs(t, "alice", calendarJSON("ninth", meeting)), 400, "bad_request", "at most 8 calendars")
+		answers(t, n.publishAs(t, "alice", calendarJSON("", meeting)), 200)
+		answers(t, n.publishAs(t, "alice", calendarJSON("c0", meeting, meeting)), 200)
+		answers(t, n.publishAs(t, "alice", calendarJSON(strings.Repeat("k", 65))), 400, "bad_id", "1 to 64 characters")
+		for i := presence.MaxCalendars; i < 64; i++ {
+			answers(t, n.publishAs(t, "alice", calendarJSON(fmt.Sprint("c", i))), 200)
+		}
+		answers(t, n.publishAs(t, "alice", calendarJSON("c0")), 200)
+		answers(t, n.publishAs(t, "alice", calendarJSON("new", meeting)), 400, "64 different keys")
+		answers(t, n.publishAs(t, "alice", calendarJSON("c63", meeting)), 200)
+	}},
+	"calendar-entries": {cross: func(t *testing.T, n *clocked) {
+		meetings := slices.Repeat([]string{entryJSON("meeting", n.now(), time.Hour)}, 257)
+		for _, key := range []string{"", "work"} {
+			answers(t, n.publishAs(t, "alice", calendarJSON(key, meetings[1:]...)), 200)
+			answers(t, n.publishAs(t, "alice", calendarJSON(key, meetings...)), 400, "bad_request", "257 calendar entries, at most 256")
+		}
+		long := strings.Replace(meetings[0], "{", `{"message":"`+strings.Repeat("x", 1024)+`",`, 1)
+		answers(t, n.publishAs(t, "alice", calendarJSON("work", slices.Repeat([]string{long}, 17)...)), 400, "bad_request", "at most 16384")
+	}},
 	"note": {cross: func(t *testing.T, n *clocked) {
 		c := connect(t, n.Node, "alice", "e")
 		c.do(1, map[string]any{"type": "publish", "source": "note", "note": strings.Repeat("é", 280)})

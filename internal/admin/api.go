@@ -121,6 +121,8 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("GET /admin/v1/revocations", withQuery(a, a.listRevocations))
 	mux.HandleFunc("PUT /admin/v1/revocations", withQuery(a, a.revoke))
 	mux.HandleFunc("DELETE /admin/v1/revocations", withQuery(a, a.liftRevocation))
+	mux.HandleFunc("GET /admin/v1/policy", withQuery(a, showPolicy))
+	mux.HandleFunc("PATCH /admin/v1/policy", withQuery(a, changePolicy))
 	mux.HandleFunc("GET /admin/v1/keys", withQuery(a, a.listKeys))
 	mux.HandleFunc("POST /admin/v1/keys", withQuery(a, a.createKey))
 	mux.HandleFunc("DELETE /admin/v1/keys", withQuery(a, a.revokeKey))

@@ -166,7 +166,7 @@ func (a *API) explain(r *http.Request, q explain.Question) (*explain.Report, err
 var errNoPresence = messages.ErrBadID.With("this kind of address has no presence")
 
 func (a *API) completeQuestion(q *explain.Question, query url.Values) (err error) {
-	q.If, q.NodeName, q.ChangePolicy = query["if"], a.view.nameOrID, changedPolicy
+	q.If, q.NodeName, q.ChangePolicy = query["if"], a.view.nameOrID, supposedPolicy
 	q.KeyName = keyNames(a.actors.Keys(), q.User)
 	switch {
 	case !q.User.Tracked():

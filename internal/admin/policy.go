@@ -2,15 +2,18 @@ package admin
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"regexp"
 	"strings"
 	"sync"
 	"time"
 
+	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/internal/parse"
+	"rollcall/internal/pause"
 	"rollcall/internal/unread"
 	"rollcall/limit"
 	"rollcall/messages"
@@ -246,20 +249,73 @@ func changedPolicy(p presence.Policy, settings string) (presence.Policy, error) 
 		err = p.Check()
 	}
 	if err != nil {
-		return p, messages.ErrBadRequest.With("if: policy: " + strings.TrimSuffix(err.Error(), ": "+presence.ErrPolicy.Error()))
+		return p, messages.ErrBadRequest.With(strings.TrimSuffix(err.Error(), ": "+presence.ErrPolicy.Error()))
 	}
 	return p, nil
 }
 
+// supposedPolicy is changedPolicy for a hypothetical change in an explanation.
+func supposedPolicy(p presence.Policy, settings string) (presence.Policy, error) {
+	p, err := changedPolicy(p, settings)
+	if err != nil {
+		return p, messages.ErrBadRequest.With("if: policy: " + err.Error())
+	}
+	return p, nil
+}
+
+// showPolicy serves GET /admin/v1/policy.
+func showPolicy(q *query) (policyJSON, error) {
+	tenant := q.tenant()
+	if err := q.check(); err != nil {
+		return policyJSON{}, err
+	}
+	p, err := q.api.actors.KnownPolicy(tenant)
+	return fromPolicy(&p), err
+}
+
+// If another change of the policy comes first, changePolicy waits for it to reach this node and tries again.
+const (
+	policyTries = 10
+	policyWait  = 200 * time.Millisecond
+)
+
+// changePolicy serves PATCH /admin/v1/policy. It changes the named settings and keeps all others.
+func changePolicy(q *query) (policyJSON, error) {
+	tenant, settings := q.tenant(), q.text("set")
+	if err := q.check("set"); err != nil {
+		return policyJSON{}, err
+	}
+	ctx := q.request.Context()
+	for try := 1; ; try++ {
+		p, err := q.api.actors.KnownPolicy(tenant)
+		read := p.Version
+		if err == nil {
+			p, err = changedPolicy(p, settings)
+		}
+		if err == nil {
+			p, err = q.api.actors.SetPolicyIf(ctx, p, []presence.Version{read})
+		}
+		if err == nil {
+			q.audit("policy set", "tenant", tenant.String(), "version", p.Version.String())
+		}
+		if !errors.Is(err, actors.ErrPolicyVersion) || try == policyTries || pause.For(ctx, policyWait) != nil {
+			return fromPolicy(&p), err
+		}
+	}
+}
+
 // settingName matches the "name=" that starts a setting. Settings cannot be split at spaces or commas, because values
 // may contain them.
-var settingName = regexp.MustCompile(`[ ,;]*([A-Za-z]+) ?= ?`)
+var settingName = regexp.MustCompile(`[ ,;]*((?:quotas\.)?[A-Za-z]+) ?= ?`)
 
 func settingsFields(settings string) map[string]any {
-	fields := map[string]any{}
+	fields, quotas := map[string]any{}, map[string]any{}
 	for setting := range strings.SplitSeq(strings.TrimSpace(settingName.ReplaceAllString(settings, "\n$1=")), "\n") {
 		name, value, hasValue := strings.Cut(setting, "=")
-		switch {
+		switch quota, isQuota := strings.CutPrefix(name, "quotas."); {
+		case setting == "":
+		case isQuota:
+			quotas[quota], fields["quotas"] = value, quotas
 		case strings.EqualFold(name, "tenants"):
 			fields[name] = parse.List(value)
 		case !hasValue:

@@ -42,7 +42,7 @@ func TestAdminRoutesRefuseOrReportUnknownParameters(t *testing.T) {
 	for _, route := range routesIn(t, "../admin/api.go", "/admin/v1/") {
 		method, url := route[0], n.Admin+route[1]
 		reads := method == http.MethodGet || route[1] == "/admin/v1/token"
-		filters := slices.Contains([]string{"delivery", "devices", "connections", "revocations", "keys", "directory", "people", "export"}, path.Base(route[1]))
+		filters := slices.Contains([]string{"delivery", "devices", "connections", "revocations", "keys", "policy", "directory", "people", "export"}, path.Base(route[1]))
 		requests := [][4]string{{"?dryRun=true", "", "dryRun", "dryRun"}, {"?user=%zz", "", "query", ""}}
 		if filters { // a misspelled filter would show other rows
 			requests[0][3] = ""

@@ -1,6 +1,7 @@
 // The HTTP API, which needs no connection: for servers, scripts and applications, and for operations that the WebSocket
 // lacks.
 
+import { onWire } from './calendar.js';
 import { notify } from './callbacks.js';
 import { Clock } from './clock.js';
 import { unexpected } from './diagnosis.js';
@@ -102,7 +103,7 @@ export class Api {
   /** Publishes without a connection. An application must set `user`. A `client` source needs a connection. */
   publish(source: Exclude<Source, { source: 'client' }>): Promise<{ version: string; durability: number; refused?: string[]; ignored?: string[]; unknown?: string[] }> {
     const { user = '', key = source.source === 'location' ? 'manual' : '' } = source as { user?: string; key?: string };
-    return this.#write('POST', '/v1/publish', { body: source, target: JSON.stringify([source.source, key, user]) });
+    return this.#write('POST', '/v1/publish', { body: onWire(source), target: JSON.stringify([source.source, key, user]) });
   }
 
   /** Returns the people whom the user has blocked. They see the user as offline. */

@@ -52,7 +52,10 @@ export interface Explanation {
 export interface ExplainedSource {
   key: string;
   kind: 'device' | 'app' | 'calendar' | 'call' | 'preferred' | 'location' | 'note' | 'plan';
+  /** Contains the source's key, which for a connector is its name. */
   name: string;
+  /** The name of the API key with which the source was published. */
+  by?: string;
   said: string;
   saidAt: string;
   until?: string;

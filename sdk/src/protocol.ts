@@ -85,9 +85,11 @@ export interface CalendarEntry {
   message?: string;
 }
 
-/** The user's whole calendar. It replaces all earlier entries. */
+/** A whole calendar of up to 256 entries. It replaces the earlier entries of the calendar with the same key. */
 export interface Calendar {
   source: 'calendar';
+  /** A user has one calendar without a key, and up to 8 with one. */
+  key?: string;
   entries: CalendarEntry[];
 }
 
@@ -109,7 +111,8 @@ export interface Location {
 
 /** Removes a source that was published earlier. */
 export type Cleared =
-  | { source: 'client' | 'preferred' | 'note' | 'calendar'; clear: true }
+  | { source: 'client' | 'preferred' | 'note'; clear: true }
+  | { source: 'calendar'; key?: string; clear: true }
   | { source: 'app' | 'call'; key: string; clear: true }
   | { source: 'location'; key: Location['key']; clear: true };
 

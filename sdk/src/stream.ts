@@ -6,6 +6,7 @@
 // A stream resumes by itself: it sends its session and its last received batch, and the node sends the rest. If the
 // session is gone, the stream sends its whole watch list again.
 
+import { onWire } from './calendar.js';
 import type { Clock } from './clock.js';
 import { errorOf, PresenceError } from './errors.js';
 import { closeCodes, type ClientFrame, type Device, type DeviceKind, type Done, type GroupFrame, type GroupRequest, type Presence, type ServerFrame, type Source, type Welcome } from './protocol.js';
@@ -81,7 +82,7 @@ export class Stream {
   }
 
   publish(source: Source): Promise<Done> {
-    const asked = this.#requests.add({ type: 'publish', ...source });
+    const asked = this.#requests.add({ type: 'publish', ...onWire(source) });
     this.#pump();
     if (source.source !== 'client') return asked;
     return asked.then((done) => {

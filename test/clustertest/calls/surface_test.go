@@ -61,6 +61,8 @@ var unsent = map[string]string{
 	"DELETE /admin/v1/connections":      "it would end the calls' connections: the tests of cmd/node send it",
 	"PUT /admin/v1/revocations":         "it would end the calls' connections: the tests of cmd/node send it",
 	"DELETE /admin/v1/revocations":      "it would end the calls' connections: the tests of cmd/node send it",
+	"GET /admin/v1/policy":              "for operators: the tests of cmd/node send it",
+	"PATCH /admin/v1/policy":            "for operators: the tests of cmd/node send it",
 	"GET /admin/v1/keys":                "for operators: the tests of cmd/node send it",
 	"POST /admin/v1/keys":               "for operators: the tests of cmd/node send it",
 	"DELETE /admin/v1/keys":             "for operators: the tests of cmd/node send it",

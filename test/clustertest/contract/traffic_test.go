@@ -251,6 +251,7 @@ func operatorRoutes(c *client) {
 		"DELETE /admin/v1/connections?user=bob&reconnect=true", "PUT /admin/v1/revocations?user=carol&reason=test&issuedBefore=now",
 		"GET /admin/v1/revocations", "DELETE /admin/v1/revocations?user=carol", "POST /admin/v1/erase?user=carol",
 		"POST /admin/v1/keys?name=wall&scope=read&expires=in+1h", "GET /admin/v1/keys?personal=false", "DELETE /admin/v1/keys?key=wall",
+		"GET /admin/v1/policy", "PATCH /admin/v1/policy?set=withoutDevice%3Dfalse",
 		"GET /admin/v1/backup?part=1&of=1", "GET /admin/v1/check", "GET /admin/v1/digests",
 	} {
 		c.call(200, "operator", request, "")

@@ -79,7 +79,7 @@ function Reasons({ explanation, past, viewer }: { explanation: Explanation; past
 function Details({ explanation: { summary, user, node, sources, viewer, warnings, history } }: { explanation: Explanation }) {
   const lines = [
     summary, ...warnings, viewer?.reason, `User ${user}, from node ${node}`,
-    ...sources.map(({ name, said, outcome, reason, node }) => `${name}: ${said} (${outcome}: ${reason})${node ? `, through ${node}` : ''}`),
+    ...sources.map(({ name, by, said, outcome, reason, node }) => `${name}${by ? ` (API key ${by})` : ''}: ${said} (${outcome}: ${reason})${node ? `, through ${node}` : ''}`),
     ...history.entries.map(({ at, cause }) => `${when(at)} ${cause}`).reverse(),
   ];
   return (

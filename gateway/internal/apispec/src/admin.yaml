@@ -233,6 +233,23 @@ paths:
       <<: *admin
       parameters: [{name: name, in: query, required: true, schema: *string}, *tenant]
       responses: *connectors
+  /admin/v1/policy:
+    get:
+      operationId: showPolicy
+      summary: Read a tenant's policy as the operator.
+      <<: *admin
+      parameters: [*tenant]
+      responses: &operatorPolicy
+        "200": {description: The policy as it is stored., content: {application/json: {schema: {$ref: "#/components/schemas/Policy"}}}}
+        default: *error
+    patch:
+      operationId: changePolicy
+      summary: Change some settings of a tenant's policy, and keep the others.
+      <<: *admin
+      parameters:
+        - {name: set, in: query, required: true, description: "Pairs such as withoutDevice=true quotas.endpoints=5, or a JSON object with the fields to change.", schema: *string}
+        - *tenant
+      responses: *operatorPolicy
   /admin/v1/keys:
     get:
       operationId: listKeys
