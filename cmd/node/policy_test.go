@@ -20,7 +20,7 @@ func TestPolicyAndCalendarsFromTheCommandLine(t *testing.T) {
 		t.Errorf("policy show prints\n%s\nand setting that gives\n%s", shown, again)
 	}
 
-	_, key := n.run("keys", "create", "mail-server", "--scope", "sources")
+	_, key := n.run("keys", "create", "mail-server", "--scope", "sources,read")
 	publish := []string{"publish", "--server", n.url, "--token", strings.TrimSpace(key), "--user", aliceAddress}
 	n.says(`^calendar work: 1 event, version.*ok$`, append(publish, "--key", "work", "--entry", "meeting,10m ago,in 30m")...)
 	n.says(`^calendar: 1 event, version.*ok$`, append(publish, "--entry", "focus,in 2h,in 3h")...)

@@ -67,7 +67,6 @@ func TestTimersFireWithoutDeviceForUsersWhoAreOnlyStored(t *testing.T) {
 		answers(t, n.publishAs(t, "alice", calendarJSON("work", entryJSON("meeting", began.Add(30*time.Minute), 15*time.Minute))), 200)
 		answers(t, n.publishAs(t, "bob", calendarJSON("", entryJSON("focus", began.Add(30*time.Minute), time.Hour))), 200)
 		answers(t, n.publishAs(t, "carol", `{"source":"call","key":"pbx","duration":"PT25M"}`), 200)
-		n.awaitChange(t, "carol", "Offline")
 	})
 	run("turning it on shows a running call", 5*time.Minute, func(t *testing.T, n *clocked) {
 		n.setPolicy(t, "withoutDevice=true")

@@ -70,6 +70,8 @@ const hour = (n) => new Date(Date.now() + n * 3_600_000).toISOString();
 const sources = [
   { source: 'client', availability: 'Available', idleMs: 0 },
   { source: 'calendar', entries: [{ kind: 'outOfOffice', start: hour(-1), end: hour(1), message: 'on the lake' }, { kind: 'focus', start: hour(2), end: hour(2) }] },
+  { source: 'calendar', key: 'work', entries: [{ kind: 'meeting', start: hour(3), end: hour(4) }] },
+  { source: 'calendar', key: 'work', clear: true },
   { source: 'call', key: 'c', parties: 3, presenting: true, duration: 'PT1H' },
   { source: 'call', key: 'c', clear: true },
   { source: 'app', key: 'a', availability: 'Busy', activity: 'InACall', duration: 'PT10M', user: ids.alice },

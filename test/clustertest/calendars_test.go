@@ -107,11 +107,11 @@ func (c *calendarUsers) refusedWhileMixed(old, current *node) {
 	w := c.users[0]
 	calendar := client.Calendar{Key: "other", Entries: []client.Entry{{Kind: presence.Meeting, Start: time.Now(), End: time.Now().Add(time.Hour)}}}
 	for _, n := range []*node{old, current} {
-		cfg := client.Config{Servers: []string{n.url("")}, Token: client.StaticToken(w.person(w.who)), HTTPClient: c.cluster.http}
+		cfg := client.Config{Servers: []string{n.url("")}, Token: client.StaticToken(w.person(w.who)), HTTP: c.cluster.http}
 		socket, err := client.Dial(w.ctx, cfg)
 		c.must(err)
 		_, overSocket := socket.Publish(w.ctx, calendar)
-		c.must(socket.Close(w.ctx))
+		c.must(socket.Close())
 		_, overHTTP := client.Post(w.ctx, cfg, calendar)
 		for _, err := range []error{overSocket, overHTTP} {
 			if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != "older_member" {

@@ -18,11 +18,11 @@ export function summary({ at, presence, rule, sources }: Explanation, past: bool
   return [shown, optional(`${past ? 'was' : 'is'}_${rule}`), ends].filter(Boolean).join(' ');
 }
 
-/** Names a source. For a connector or an application, it adds the source's key and the name of the API key. */
+/** Names a source. For a calendar, and for whatever an API key has published, it adds the source's key and that name. */
 export function sourceName({ kind, key, name, by }: ExplainedSource, endpoint: string | undefined): string {
   if (kind === 'device' && endpoint && key.endsWith(endpoint)) return t('thisBrowser');
   const label = (kind === 'device' && optional(`device_${name.split(' ')[0]}`)) || optional(`source_${kind}`) || t('source_other');
-  const origin = ['app', 'call', 'calendar'].includes(kind) ? [...new Set([name.split(' ')[1], by])].filter(Boolean).join(', ') : '';
+  const origin = by || kind === 'calendar' ? [...new Set([name.split(' ')[1], by])].filter(Boolean).join(', ') : '';
   return origin ? `${label} (${origin})` : label;
 }
 
