@@ -83,12 +83,15 @@ var sources = map[string]source{
 	"location":  {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).location, "key locationType placeId duration"},
 
 	// Earlier releases refuse this name, whereas they ignore the key of a "calendar".
-	"keyedcalendar": {auth.SourcesWriteAll, (*reading).keyedCalendar, "key entries"},
+	"keyedCalendar": {auth.SourcesWriteAll, (*reading).keyedCalendar, "key entries"},
 }
 
 // kind normalizes s.Source and looks up its description, ignoring letter case.
 func (s *Source) kind() (source, bool) {
 	s.Source = strings.ToLower(presence.PlainID(s.Source))
+	if s.Source == "keyedcalendar" {
+		s.Source = "keyedCalendar"
+	}
 	kind, ok := sources[s.Source]
 	return kind, ok
 }
