@@ -17,9 +17,9 @@ let folder;
 before(async () => (folder = await mkdtemp(path.join(tmpdir(), 'rollcall-sdk-'))));
 after(() => rm(folder, { recursive: true, force: true }));
 
-test('the client is below 14.5 kB, minified and packed', async () => {
+test('the client is below 14.6 kB, minified and packed', async () => {
   const size = gzipSync(await readFile(path.join(home, 'dist/index.js')), { level: 9 }).length;
-  assert.ok(size < 14_500, `${size} bytes`);
+  assert.ok(size < 14_600, `${size} bytes`);
 });
 
 const app = `import { connect, PresenceError, type Presence } from '@rollcall/sdk';

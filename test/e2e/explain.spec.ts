@@ -69,3 +69,11 @@ test('a bug report has clock, connection and messages, no token and no note, and
   const [file] = await Promise.all([page.waitForEvent('download'), alice.button('Save').click()]);
   expect(await readFile(await file.path(), 'utf8')).toMatch(/No answer.*waiting, no_answer/s);
 });
+
+test('the panel names the connector and the API key behind a calendar', async ({ node, open }) => {
+  const key = await node.command('keys', 'create', 'mail-server', '--scope', 'sources,read');
+  await node.command('publish', '--server', node.url, '--token', key, '--user', 'alice', '--key', 'work', '--entry', 'meeting,1m ago,in 1h');
+  const alice = await open('alice');
+  await alice.button('Why?').click();
+  await expect(alice.page.locator('[data-outcome=won]')).toContainText('Your calendar (work, mail-server)');
+});
