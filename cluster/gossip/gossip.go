@@ -388,16 +388,33 @@ func (g *Gossip) Ready() error {
 	case !g.joined.Load() && len(g.seeds) == 0:
 		return errors.New("gossip: joining: searching for the members of the last run")
 	case !g.joined.Load():
-		return fmt.Errorf("gossip: joining: no seed of %q was reached yet; a first node is started without seeds: %s",
-			g.config.Join, g.joinError())
+		return g.withJoinError(fmt.Sprintf("gossip: joining: no seed of %q was reached yet, so this node waits for a second one", g.config.Join))
 	case visible < g.expected():
-		return fmt.Errorf("gossip: this node sees %d members and expects %d, so the others must start without waiting for it "+
-			"(Kubernetes: podManagementPolicy Parallel): %s", visible, g.expected(), g.joinError())
+		return g.withJoinError(fmt.Sprintf("gossip: this node sees %d members and expects %d: %s", visible, g.expected(), g.tooFewAdvice()))
 	}
 	if newer, ok := g.roster.successor(); ok {
 		return fmt.Errorf("gossip: a newer process of this node's store is a member at %s: stop this one", newer.Addr)
 	}
 	return nil
+}
+
+// tooFewAdvice says what to do if this node sees fewer members than it expects.
+func (g *Gossip) tooFewAdvice() string {
+	switch {
+	case g.count(Dead) > 0:
+		return "start the dead members, or mend the network to them"
+	case slices.ContainsFunc(g.seeds, func(s seed) bool { return s.dns }):
+		return "start the others without waiting for this one to be ready (Kubernetes: podManagementPolicy Parallel)"
+	}
+	return "start the others"
+}
+
+// withJoinError returns an error with the given text, followed by the error of the last search for members, if any.
+func (g *Gossip) withJoinError(text string) error {
+	if last := g.joinError(); last != "" {
+		text += "; the last attempt: " + last
+	}
+	return errors.New(text)
 }
 
 func (g *Gossip) joinError() string {

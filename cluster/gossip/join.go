@@ -265,6 +265,7 @@ const (
 type seed struct {
 	host string // an IP address, or a name whose addresses are all tried
 	port uint16
+	dns  bool // it was written as dns:name:port, as for a headless service of Kubernetes
 	file string
 }
 
@@ -285,7 +286,7 @@ func parseSeed(s string) (seed, error) {
 		return seed{}, fmt.Errorf("gossip: the seed %q has no port from 1 to 65535", ratelog.Truncate(s))
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && unicast(ip) && ip.Zone() == "" || err != nil && host != "" && plain(host, 253) {
-		return seed{host: host, port: uint16(n)}, nil
+		return seed{host: host, port: uint16(n), dns: strings.HasPrefix(s, "dns:")}, nil
 	}
 	return seed{}, fmt.Errorf("gossip: the seed %q names no host that can be reached", ratelog.Truncate(s))
 }
@@ -309,7 +310,7 @@ func (r resolver) resolve(ctx context.Context, seeds []seed) (addrs []netip.Addr
 			continue
 		}
 		ips, err := r.ips(ctx, s.host)
-		if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
+		if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound && s.dns {
 			err = fmt.Errorf("%s (a headless service of Kubernetes needs publishNotReadyAddresses)", dns.Err)
 		}
 		if err != nil {

@@ -145,9 +145,19 @@ func TestReadyWaitsForTheExpectedMembers(t *testing.T) {
 	t.Parallel()
 	first := startReal(t, 0, func(c *Config, _ *tuning) { c.Expect = 2 })
 	together(t, first)
-	if err := first.Ready(); err == nil || !strings.Contains(err.Error(), "sees 1 members and expects 2") {
+	if err := first.Ready(); err == nil || !strings.HasSuffix(err.Error(), "sees 1 members and expects 2: start the others") {
 		t.Errorf("ready: %v", err)
 	}
+	pod := startReal(t, 2, func(c *Config, _ *tuning) { c.Expect, c.Join = 3, []string{"dns:" + first.Addr()} })
+	together(t, first, pod)
+	if err := pod.Ready(); err == nil || !strings.Contains(err.Error(), "podManagementPolicy") {
+		t.Errorf("ready with a dns: seed: %v", err)
+	}
+	pod.abrupt(t)
+	eventually(t, "the advice is about the dead member", func() bool {
+		err := first.Ready()
+		return err != nil && strings.Contains(err.Error(), "start the dead members")
+	})
 	second := startReal(t, 1, func(c *Config, _ *tuning) { c.Expect, c.Join = 2, []string{first.Addr()} })
 	together(t, first, second)
 	if err := errors.Join(first.Ready(), second.Ready()); err != nil {

@@ -13,17 +13,24 @@ import (
 
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/checkup"
 	"rollcall/gateway"
 )
 
 // Drain holds the flags of the drain command.
 type Drain struct {
-	adminapi.Client `embed:""`
-	JSON            bool `name:"json" help:"Print the result as JSON, one value per line."`
+	adminapi.Client    `embed:""`
+	checkup.Precaution `embed:""`
+	JSON               bool `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
 // Run drains the node and prints its progress. It fails if the drain times out with shards or clients left.
-func (d *Drain) Run(ctx context.Context) error { return d.run(ctx, os.Stdout) }
+func (d *Drain) Run(ctx context.Context) error {
+	if err := d.Check(ctx, &d.Client); err != nil {
+		return err
+	}
+	return d.run(ctx, os.Stdout)
+}
 
 // drainSilence is how long to wait for the next progress report. A draining node sends one every second.
 const drainSilence = 15 * time.Second
@@ -33,7 +40,11 @@ func (d *Drain) run(ctx context.Context, out io.Writer) error {
 	defer cancel()
 	silence := time.AfterFunc(drainSilence, cancel)
 	defer silence.Stop()
-	body, err := d.Open(ctx, http.MethodPost, "/admin/v1/drain?wait", nil)
+	path := "/admin/v1/drain?wait"
+	if d.IfSafe {
+		path += "&ifSafe"
+	}
+	body, err := d.Open(ctx, http.MethodPost, path, nil)
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"rollcall/cmd/manual"
 	"rollcall/cmd/node/internal/agentcmd"
 	"rollcall/cmd/node/internal/calendar"
+	"rollcall/cmd/node/internal/checkup"
 	"rollcall/cmd/node/internal/connectorcmd"
 	"rollcall/cmd/node/internal/policycmd"
 	"rollcall/cmd/serve"
@@ -35,6 +36,8 @@ type commands struct {
 	Watch   Watch   `cmd:"" help:"Watch users in a live table, or as lines if the output is not a terminal."`
 
 	Agent agentcmd.Command `cmd:"" help:"Set your presence from this computer: active, idle, locked, asleep and, if you opt in, in a call."`
+
+	Health checkup.Health `cmd:"" help:"Judge the whole cluster, and say whether a node may be taken down. The exit status is 0 for well, 1 for degraded, and 2 for down or no answer."`
 
 	Ready   Ready   `cmd:"" help:"Check that a node is ready; if not, print the reason and fail."`
 	Members Members `cmd:"" help:"Show the members of a cluster, as one of them sees it."`
@@ -91,6 +94,9 @@ func main() {
 	parser.FatalIfErrorf(err)
 	k.BindTo(serve.Signalled(), (*context.Context)(nil))
 	if err := k.Run(); err != nil {
+		if status, ok := errors.AsType[checkup.Status](err); ok {
+			os.Exit(int(status))
+		}
 		if !errors.Is(err, serve.ErrLogged) {
 			fmt.Fprintln(os.Stderr, serve.Program()+":", display.PlainLines(err.Error()))
 		}

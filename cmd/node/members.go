@@ -161,7 +161,7 @@ func warnings(r *gateway.ClusterReport) string {
 		}
 	}
 	for _, m := range r.Members {
-		if m.State == "alive" && !m.Admitted {
+		if m.State == "alive" && !m.Admitted && m.ID != r.Self {
 			fmt.Fprintf(&b, "! %s takes no part for %s, which has not reached its data port %s yet\n", memberLabel(m.Name, m.ID), labelIn(r, r.Self), display.Plain(m.Addr))
 		}
 	}

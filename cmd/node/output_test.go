@@ -218,7 +218,7 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	n.says("ok$", "backup", "-o", backup)
 	lines := [][]string{
 		{"ready", "--wait", "1 minute"}, {"keys", "create", "wall", "--scope", "read"}, {"keys", "list"}, {"keys", "revoke", "wall"},
-		{"connectors", "status"}, {"directory", "on"}, {"directory", "status"}, {"directory", "off", "--yes"}, {"members"}, {"shards"}, {"top"}, {"reload"}, {"check"}, {"restore", "--data", t.TempDir() + "/new", backup},
+		{"connectors", "status"}, {"directory", "on"}, {"directory", "status"}, {"directory", "off", "--yes"}, {"health"}, {"members"}, {"shards"}, {"top"}, {"reload"}, {"check"}, {"restore", "--data", t.TempDir() + "/new", backup},
 		{"policy", "set", "awayAfter=20m"}, {"policy", "show"},
 		{"publish", "--server", n.url, "--token", alice, "--note", "x"}, {"explain", aliceAddress}, {"delivery", aliceAddress, "-n", "1"},
 		{"devices", aliceAddress}, {"connections", "--max-age", "P1D"}, {"disconnect", aliceAddress},

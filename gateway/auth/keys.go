@@ -260,6 +260,17 @@ func (v *Verifier) Ready() error {
 	return errors.New("no issuer of tokens was reached yet: see the log for the reason")
 }
 
+// EachRemoteIssuer calls f for each issuer whose keys are fetched, with the number of keys in use and the error of the
+// last fetch.
+func (v *Verifier) EachRemoteIssuer(f func(url string, keys int, err error)) {
+	for _, from := range v.trusted.Load().issuers {
+		if k, remote := from.keys.(*remoteKeys); remote {
+			s := k.current()
+			f(k.issuer, len(s.keys), s.err)
+		}
+	}
+}
+
 // Refresh fetches keys before they reach keyLife, retries unreachable issuers and writes Config.KeyFile. It returns
 // when ctx is done.
 func (v *Verifier) Refresh(ctx context.Context, log *slog.Logger) {

@@ -25,6 +25,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/gateway/front"
 	"rollcall/gateway/native"
+	"rollcall/internal/health/monitor"
 	"rollcall/internal/ldapsync"
 	"rollcall/internal/parse"
 	"rollcall/internal/unread"
@@ -41,6 +42,7 @@ type Config struct {
 	Registry *prometheus.Registry
 	Panics   *panics.Log
 	Member   Member
+	Monitor  *monitor.Monitor
 	LDAP     *ldapsync.Syncer // may be nil
 
 	Program string       // the line that --version prints
@@ -72,6 +74,7 @@ type API struct {
 	surveyor *surveyor
 	surveys  *surveyServer
 	policies *policies
+	health   *healthRoutes
 }
 
 // New returns an API and registers its handler for surveys, the questions that an operator's request sends to all
@@ -86,7 +89,8 @@ func New(c Config) *API {
 	observeConnectors(c.Registry, f.Actors.Connectors())
 	a.surveyor = &surveyor{view: a.view, node: f.Actors.Cluster(), panics: c.Panics}
 	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.Member.ID, name: c.Member.Profile.Name}
-	a.surveys = newSurveyServer(surveyTopics(local, a.localDiagnosis), c.Panics)
+	a.health = &healthRoutes{view: a.view, surveyor: a.surveyor, monitor: c.Monitor, ready: c.Ready, now: f.Now}
+	a.surveys = newSurveyServer(surveyTopics(local, a.health, a.localDiagnosis), c.Panics)
 	cluster.Handle(f.Actors.Cluster(), a.surveys.serve)
 	return a
 }
@@ -105,9 +109,10 @@ func (a *API) Handler() http.Handler {
 	mux.Handle("/admin/v1/tenants/", a.policies)
 	mux.HandleFunc("GET /v1/time", a.front.ServeTime)
 	mux.HandleFunc("GET /admin/v1/cluster", accepts(a.cluster, "of", "tenant"))
+	mux.HandleFunc("GET /admin/v1/health", accepts(a.health.serve))
 	mux.HandleFunc("GET /admin/v1/explain", accepts(a.explainForOperator, "user", "tenant", "viewer", "at", "if...", "tz", "offsets"))
 	mux.HandleFunc("POST /admin/v1/erase", accepts(a.eraseForOperator, "user", "tenant"))
-	mux.HandleFunc("POST /admin/v1/drain", accepts(a.drain, "wait"))
+	mux.HandleFunc("POST /admin/v1/drain", accepts(a.drain, "wait", "ifSafe"))
 	mux.HandleFunc("POST /admin/v1/forget", accepts(a.forget, "member"))
 	mux.HandleFunc("GET /admin/v1/config", accepts(a.settings))
 	mux.HandleFunc("POST /admin/v1/reload", accepts(a.reload))
@@ -232,19 +237,34 @@ type DrainStatus struct {
 	Error         string `json:"error,omitempty"` // the reason why the drain ended early
 }
 
+// switchParameter reads a boolean query parameter that is true if it is present without a value.
+func switchParameter(r *http.Request, name string) (bool, error) {
+	on, err := parse.Bool(cmp.Or(r.URL.Query().Get(name), "true"))
+	if err != nil {
+		return false, messages.ErrBadRequest.With(name + ": " + err.Error())
+	}
+	return on && r.URL.Query().Has(name), nil
+}
+
 // drainWrite is the timeout for writing one line of a drain's progress.
 const drainWrite = 5 * time.Second
 
 // drain serves POST /admin/v1/drain. With ?wait it streams one DrainStatus per second, as lines of JSON, until the
-// drain is over. Without it, it returns the current status. The drain continues if the caller disconnects.
+// drain is over. Without it, it returns the current status. The drain continues if the caller disconnects. With ?ifSafe
+// it refuses a drain that would put the cluster at risk.
 func (a *API) drain(w http.ResponseWriter, r *http.Request) {
-	wait, err := parse.Bool(cmp.Or(r.URL.Query().Get("wait"), "true"))
+	wait, errWait := switchParameter(r, "wait")
+	ifSafe, errSafe := switchParameter(r, "ifSafe")
+	err := cmp.Or(errWait, errSafe)
+	if err == nil && ifSafe {
+		err = a.health.drainIfSafe(r.Context(), a.config.Drain)
+	}
 	if err != nil {
-		front.WriteError(w, messages.ErrBadRequest.With("wait: "+err.Error()))
+		front.WriteError(w, err)
 		return
 	}
 	a.config.Drain.Begin()
-	if !wait || !r.URL.Query().Has("wait") {
+	if !wait {
 		front.WriteJSON(w, http.StatusAccepted, a.config.Drain.Status())
 		return
 	}

@@ -147,13 +147,17 @@ func (a *API) forget(w http.ResponseWriter, r *http.Request) {
 		front.WriteError(w, messages.ErrBadRequest.With("this node is not part of a cluster"))
 		return
 	}
-	forgotten, untold, err := g.Forget(r.URL.Query().Get("member"))
-	if err != nil {
+	member, table := r.URL.Query().Get("member"), a.actors.Table()
+	forgotten, untold, err := g.Forget(member)
+	report := ForgetReport{members(forgotten, table), members(untold, table)}
+	if remembered := a.health.forget(r.Context(), member); err != nil {
+		report.Forgotten = remembered // the rosters keep a member for longer than gossip does
+	}
+	if len(report.Forgotten) == 0 {
 		front.WriteError(w, messages.ErrBadRequest.With(err.Error()))
 		return
 	}
-	table := a.actors.Table()
-	front.WriteJSON(w, http.StatusOK, ForgetReport{members(forgotten, table), members(untold, table)})
+	front.WriteJSON(w, http.StatusOK, report)
 }
 
 // Member describes this node and its place in the cluster.

@@ -38,9 +38,11 @@ type localNode struct {
 
 // surveyTopics returns the questions that a node answers about itself, by topic. Nodes of different releases ask each
 // other, so topic names and JSON fields must not change.
-func surveyTopics(l *localNode, diagnose func(context.Context, int) (Diagnosis, error)) map[string]surveyTopic {
+func surveyTopics(l *localNode, h *healthRoutes, diagnose func(context.Context, int) (Diagnosis, error)) map[string]surveyTopic {
 	return map[string]surveyTopic{
 		"top":         topic(l.localTop),
+		"health":      topic(h.localHealth),
+		"forget":      topic(h.localForget),
 		"diagnose":    topic(diagnose),
 		"connections": topic(l.localConnections),
 		"delivery":    topic(l.localDelivery),

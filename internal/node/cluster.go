@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"rollcall/actors"
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/peers"
@@ -103,12 +105,16 @@ func (n *Node) openActors(c *Config) (err error) {
 		return err
 	}
 	n.tracer = tracing.New(c.Traces, n.self.ID, c.Name, c.Build.Version, c.Now)
+	n.actorMetrics = prometheus.NewRegistry()
 	n.actors, err = actors.New(actors.Config{
 		Self: n.self, Joining: c.Cluster != nil && len(c.Cluster.Join)+len(c.Cluster.Met) > 0, Seed: n.store.Node(),
-		Store: n.replicator, Replicator: n.replicator, Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Limits: trouter.DefaultLimits,
+		Store: n.replicator, Replicator: n.replicator, Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.actorMetrics, Limits: trouter.DefaultLimits,
 		Fatal: c.Fatal, Tracer: n.tracer, Revocations: n.store, Latest: n.clock.Latest,
 	})
-	return err
+	if err != nil {
+		return err
+	}
+	return n.registry.Register(n.actorMetrics)
 }
 
 // join makes the node a member of its cluster. It opens the peer port before gossip announces the node. If join fails,

@@ -42,6 +42,7 @@ import (
 	"rollcall/internal/admin"
 	"rollcall/internal/claimsync"
 	"rollcall/internal/directories"
+	"rollcall/internal/health/monitor"
 	"rollcall/internal/ldapsync"
 	"rollcall/internal/node/guard"
 	"rollcall/internal/signin"
@@ -139,6 +140,9 @@ type Node struct {
 	wg    sync.WaitGroup // counts the goroutines of startTasks
 	once  sync.Once
 	err   error // the result of Close
+
+	monitor      *monitor.Monitor
+	actorMetrics *prometheus.Registry // the part of registry that the actors fill
 
 	deactivations chan struct{} // capacity 1; signals that a person was deactivated
 
@@ -261,9 +265,10 @@ func (n *Node) newAdmin(c *Config) *admin.API {
 		m.Cluster, m.Peers = c.Cluster.Name, func() []peers.Status { return n.cluster.peers.Status() }
 	}
 	n.ldap = n.newLDAP(c)
+	n.monitor = n.newMonitor(c)
 	return admin.New(admin.Config{
 		Front: n.Front, Clients: n.native, Store: n.store, Drain: n.drain, Registry: n.registry, Panics: n.panics,
-		Member: m, Program: c.Build.String(), Demo: c.Issuer != nil, Ready: n.readyForClients, LDAP: n.ldap,
+		Monitor: n.monitor, Member: m, Program: c.Build.String(), Demo: c.Issuer != nil, Ready: n.readyForClients, LDAP: n.ldap,
 		Tokens: c.Server.AdminTokens, Settings: c.Server.Settings, Reload: c.Server.Reload, RecentLog: c.Server.RecentLog,
 	})
 }

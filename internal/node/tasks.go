@@ -26,6 +26,7 @@ func (n *Node) startTasks(ctx context.Context) {
 	}
 	n.wg.Go(func() { n.refreshKeys(ctx) })
 	n.wg.Go(func() { n.syncLDAP(ctx) })
+	n.wg.Go(func() { n.sampleHealth(ctx) })
 	n.wg.Go(func() { n.collectUsage(ctx) })
 	n.wg.Go(func() { n.simulateCompany(ctx) })
 	n.wg.Go(func() { n.enforceRevocations(ctx) })

@@ -52,6 +52,7 @@ var unsent = map[string]string{
 	"warnings":                      "the same",
 	"expirationDutaion":             "one library's name for expirationDuration, which is sent",
 
+	"GET /admin/v1/health":              "for operators",
 	"GET /admin/v1/top":                 "for operators",
 	"GET /admin/v1/diagnose":            "for operators",
 	"GET /admin/v1/delivery":            "for operators: the tests of cmd/node send it",

@@ -50,6 +50,9 @@ func (o *Client) Do(ctx context.Context, method, path string) ([]byte, error) {
 	return body, nil
 }
 
+// ErrNoRoute is wrapped by the error for a server that does not know a route.
+var ErrNoRoute = errors.New("is it a node's --admin-listen, not its public address, and the node of this version?") //nolint:staticcheck // it ends a message
+
 // StatusError converts an unsuccessful response from the server admin to an error that is safe to print.
 func StatusError(admin, path string, status int, body []byte) error {
 	var answer struct {
@@ -57,7 +60,7 @@ func StatusError(admin, path string, status int, body []byte) error {
 	}
 	if json.Unmarshal(body, &answer) != nil || answer.Error.Code == "" || answer.Error.Code == "not_found" {
 		path, _, _ = strings.Cut(path, "?")
-		return fmt.Errorf("%s has no %s (status %d): is it a node's --admin-listen, not its public address, and the node of this version?", admin, path, status)
+		return fmt.Errorf("%s has no %s (status %d): %w", admin, path, status, ErrNoRoute)
 	}
 	return fmt.Errorf("%s: %s: %s", admin, answer.Error.Code, strings.ReplaceAll(display.PlainLines(answer.Error.Message), "\n", "\n  "))
 }

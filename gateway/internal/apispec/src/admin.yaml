@@ -33,6 +33,14 @@ paths:
       responses:
         "200": {description: The settings., content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/SettingReport"}}}}}
         default: *error
+  /admin/v1/health:
+    get:
+      operationId: getHealth
+      summary: Judge the whole cluster, and get each node's figures.
+      <<: *admin
+      responses:
+        "200": {description: "The report, whatever its verdict.", content: {application/json: {schema: {$ref: "#/components/schemas/HealthReport"}}}}
+        default: *error
   /admin/v1/reload:
     post:
       operationId: reload
@@ -46,7 +54,9 @@ paths:
       operationId: drain
       summary: Hand the node's users and clients over to other nodes.
       <<: *admin
-      parameters: [{name: wait, in: query, description: Report the progress until the drain is over., schema: &boolean {type: boolean}}]
+      parameters:
+        - {name: wait, in: query, description: Report the progress until the drain is over., schema: &boolean {type: boolean}}
+        - {name: ifSafe, in: query, description: Refuse with 400 if the node's drainRisks in the health report are not empty., schema: *boolean}
       responses:
         "200":
           description: With wait. One JSON object a second, each on its own line.

@@ -179,6 +179,56 @@ components:
       required: [id, name, reason]
       properties: {id: *string, name: *string, reason: *string}
 
+    HealthReport:
+      type: object
+      required: [verdict, reasons, time, self, expect, copies, nodes]
+      properties:
+        <<: {time: *time, cluster: *string, self: *string, expect: *int, lastBackup: *time}
+        verdict: {type: string, enum: [well, degraded, down]}
+        reasons: {type: array, items: {$ref: "#/components/schemas/HealthReason"}, description: The most severe first.}
+        copies: {type: integer, description: The number of nodes that store each user now.}
+        nodes: {type: array, items: {$ref: "#/components/schemas/HealthNode"}}
+    HealthReason:
+      type: object
+      required: [check, level, text, advice]
+      properties: {check: *string, level: {type: string, enum: [note, degraded, down]}, text: *string, advice: *string}
+    HealthMember:
+      type: object
+      required: [id, name, version, state, since, started, stores, gateway, leaving]
+      properties: &healthMember
+        {id: *string, name: *string, version: *string, state: *string, since: *time, started: *time, stores: *bool, gateway: *bool, leaving: *bool}
+    HealthNode:
+      type: object
+      required: [id, name, version, state, since, started, stores, gateway, leaving, older, safeToDrain, drainRisks]
+      properties:
+        <<: *healthMember
+        older: {type: boolean, description: "The node is of an earlier release, and has no figures."}
+        silent: {type: string, description: Why a live node has no figures.}
+        figures: {$ref: "#/components/schemas/HealthFigures"}
+        safeToDrain: *bool
+        drainRisks: *strings
+    HealthFigures:
+      type: object
+      description: What a node reports about itself. Publishes and deliveries are totals since it started.
+      required: [time, draining, wantsToDrain, reloadRefused, expect, minCopies, connections, publishes, deliveries, latency, table, unsettled,
+        moving, keptForOthers, disk, clockAheadMs]
+      properties:
+        <<: {time: *time, admin: *string, notReady: *string, draining: *bool, wantsToDrain: *bool, reloadRefused: *bool, expect: *int,
+          minCopies: *int, connections: *int, publishes: *long, deliveries: *long, table: *string, unsettled: *int, moving: *int,
+          keptForOthers: *int, clockAheadMs: *long, lastBackup: *time, remembersSince: *time}
+        latency: {$ref: "#/components/schemas/HealthLatency"}
+        disk: {$ref: "#/components/schemas/HealthDisk"}
+        certificates: {type: object, additionalProperties: *time, description: When each certificate expires.}
+        issuers: {type: array, items: {$ref: "#/components/schemas/HealthIssuer"}}
+        absent: {type: array, items: {$ref: "#/components/schemas/HealthMember"}, description: The members that this node misses.}
+    HealthLatency:
+      type: object
+      description: The deliveries of about the last minute.
+      required: [count, p50Ms, p95Ms, p99Ms]
+      properties: {count: *long, p50Ms: {type: number}, p95Ms: {type: number}, p99Ms: {type: number}}
+    HealthDisk: {type: object, required: [freeBytes, minFreeBytes, full, slow], properties: {freeBytes: *long, minFreeBytes: *long, full: *bool, slow: *bool}}
+    HealthIssuer: {type: object, required: [url, keys], properties: {url: *string, keys: *int, error: *string}}
+
     SettingReport:
       type: object
       required: [name, value, source]

@@ -1,0 +1,119 @@
+package main
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"rollcall/client"
+	"rollcall/internal/health"
+	"rollcall/presence"
+)
+
+// awaitHealth polls a node's health report until its JSON matches pattern.
+func (m *member) awaitHealth(t *testing.T, pattern string) (r health.Report) {
+	t.Helper()
+	within(t, m, func() string {
+		_, body := request(t, http.MethodGet, m.admin+"/admin/v1/health", "", "")
+		if !regexp.MustCompile(pattern).MatchString(body) || json.Unmarshal([]byte(body), &r) != nil {
+			return "nothing matches " + pattern + " in " + body
+		}
+		return ""
+	})
+	return r
+}
+
+const (
+	allWell = `^{"verdict":"well".*"copies":3`
+	noCopy  = `"drainRisks":\["1 member would remain and 2 are expected[^"]*","A single copy[^"]*"\]`
+)
+
+// threeNodes starts the cluster of the manual. start starts one of its nodes again.
+func threeNodes(t *testing.T) (nodes []*member, start func(name string, seed *member) *member) {
+	dir := t.TempDir()
+	start = func(name string, seed *member) *member {
+		args := []string{"--name=" + name, "--expect=2", "--gossip-listen=127.0.0.1:0"}
+		if seed != nil {
+			args = append(args, "--join="+seed.gossip)
+		}
+		return joined(t, dir, name, args...)
+	}
+	first := start("n1", nil)
+	nodes = []*member{first, start("n2", first), start("n3", first)}
+	for _, m := range nodes {
+		m.awaitHealth(t, allWell)
+	}
+	return nodes, start
+}
+
+func TestHealthFollowsTheLossOfNodes(t *testing.T) {
+	t.Parallel()
+	nodes, start := threeNodes(t)
+	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+	alice, bob := connected(t, "alice", n1.url), connected(t, "bob", n1.url)
+	if err := bob.Watch(t.Context(), aliceID); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "bob has a first state", func() bool { _, ok := bob.Presence(aliceID); return ok })
+	if _, err := alice.Publish(t.Context(), client.Device{Availability: presence.Busy}); err != nil {
+		t.Fatal(err)
+	}
+	n3.awaitHealth(t, `"publishes":[1-9]`)
+	r := n3.awaitHealth(t, `"connections":2,"publishes":\d+,"deliveries":[1-9]\d*,"latency":{"count":[1-9]`)
+	if f := r.Nodes[0].Figures; "http://"+f.Admin != n1.admin || f.Disk.FreeBytes == 0 || f.Disk.MinFreeBytes == 0 || f.Latency.P99MS == 0 {
+		t.Errorf("n1 reports %+v", f)
+	}
+	exits(t, 0, `^well: 3 nodes running(?s).*No backup.*\nn2 +alive .* yes\n`, "health", "--wait=2m", "--admin", n3.admin)
+
+	if err := n2.process.Process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	n1.awaitHealth(t, `n2 (gave no answer|has been dead)`)
+	n2.end(t, syscall.SIGKILL)
+	n1.awaitHealth(t, `n2 has been dead.*`+noCopy)
+	exits(t, 1, `not safe now:\n  1 member would remain`, "drain", "--if-safe", "--admin", n1.admin)
+	n3.awaitHealth(t, `^{"verdict":"degraded".*n2 has been dead`)
+	exits(t, 0, `^! 1 member would remain(?s).*drained after`, "drain", "--admin", n1.admin)
+	if err := n1.ended(t); err != nil {
+		t.Fatal(err)
+	}
+	exits(t, 2, `^down: (?s).*No node is ready`, "health", "--admin", n3.admin)
+	exits(t, 2, `^no verdict: no node answers`, "health", "--admin", n1.admin)
+	exits(t, 80, `unknown flag`, "health", "--jsno")
+
+	n3.end(t, syscall.SIGTERM) // after this restart, gossip knows nothing of n2
+	n3 = start("n3", nil)
+	n1 = start("n1", n3)
+	n1.awaitHealth(t, `^{"verdict":"degraded".*n2 has been dead.*stored on 2 nodes instead of 3`)
+	n3.awaitHealth(t, `"name":"n1"[^{]*"figures"`)
+	exits(t, 0, `forgotten: \w+ \(n2\)`, "forget", "n2", "--admin", n3.admin)
+	if r := n1.awaitHealth(t, `no spare node`); len(r.Nodes) != 2 {
+		t.Errorf("after forget the nodes are %+v", r.Nodes)
+	}
+}
+
+func TestOnlyOneOfSimultaneousSafeDrainsGoesAhead(t *testing.T) {
+	t.Parallel()
+	nodes, _ := threeNodes(t)
+	answers, statuses := make([]string, len(nodes)), make([]int, len(nodes))
+	within(t, nodes[0], func() string { // on a starved machine all may be refused, because a node answers late
+		var wg sync.WaitGroup
+		for i, m := range nodes {
+			wg.Go(func() {
+				statuses[i], answers[i] = request(t, http.MethodPost, m.admin+"/admin/v1/drain?ifSafe", "", "")
+			})
+		}
+		if wg.Wait(); slices.Contains(statuses, http.StatusAccepted) {
+			return ""
+		}
+		return strings.Join(answers, "\n")
+	})
+	if slices.Sort(statuses); !slices.Equal(statuses, []int{http.StatusAccepted, http.StatusBadRequest, http.StatusBadRequest}) {
+		t.Errorf("the answers are\n%s", strings.Join(answers, "\n"))
+	}
+}

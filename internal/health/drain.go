@@ -1,0 +1,60 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+)
+
+// drainRisks returns a sentence for each reason not to take a live node down now.
+func (j *judgement) drainRisks(target Node) []string {
+	risks := []string{}
+	add := func(format string, args ...any) { risks = append(risks, fmt.Sprintf(format, args...)) }
+	others := where(j.live, func(n Node) bool { return n.ID != target.ID })
+	if len(others) == 0 {
+		return []string{"No other node runs, so no client would be served."}
+	}
+	for _, n := range others {
+		switch f := n.Figures; {
+		case n.Silent != "":
+			add("%s gave no answer, so its copies may be incomplete.", n.Label())
+		case f != nil && f.Draining, f == nil && n.Leaving:
+			add("%s is draining.", n.Label())
+		case f != nil && f.WantsToDrain:
+			add("%s is about to drain.", n.Label())
+		}
+	}
+	staying := where(others, stays)
+	if len(staying) < j.report.Expect {
+		add("%s would remain and %d are expected, so no node would be ready.", quantity(len(staying), "member"), j.report.Expect)
+	} else if target.Gateway && !slices.ContainsFunc(staying, j.takesClients) {
+		add("No other node is ready for clients.")
+	}
+	switch copies := len(where(staying, storesChanges)); {
+	case !target.Stores:
+		return risks
+	case copies == 0:
+		add("No other node can store users.")
+	case copies < j.minCopies():
+		add("%s would store each user and min-copies is %d, so changes would be refused.", quantity(copies, "node"), j.minCopies())
+	case copies == 1:
+		add("A single copy of each user would remain.")
+	}
+	return append(risks, j.unsettled()...)
+}
+
+// Node returns the node with the given id, or a zero Node if the report has none.
+func (r *Report) Node(id string) Node {
+	for _, n := range r.Nodes {
+		if n.ID == id {
+			return n
+		}
+	}
+	return Node{}
+}
+
+// DrainsFirst reports whether other nodes want to drain at the same time as the node that was asked, and all of them
+// have to give way to it. The node with the smallest id goes first.
+func (r *Report) DrainsFirst() bool {
+	rivals := where(r.Nodes, func(n Node) bool { return n.ID != r.Self && n.Figures != nil && n.Figures.WantsToDrain })
+	return len(rivals) > 0 && !slices.ContainsFunc(rivals, func(n Node) bool { return n.ID < r.Self })
+}
