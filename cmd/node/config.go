@@ -70,6 +70,10 @@ func (c *ConfigCheck) Run(ctx context.Context) error {
 // verify prints the warnings and returns the errors, joined.
 func (c *ConfigCheck) verify(ctx context.Context) (warned bool, err error) {
 	_ = c.read() // Verify reports these errors too
+	hasConnectors, ofConnectors := c.checkConnectors()
+	if hasConnectors && c.Err() == nil && !c.configuresNode() {
+		return false, ofConnectors
+	}
 	warnings := c.Warnings()
 	for _, origin := range c.Origin { // Warnings omits these, because a starting node logs them elsewhere
 		if !front.ValidOrigin(origin) {
@@ -79,19 +83,30 @@ func (c *ConfigCheck) verify(ctx context.Context) (warned bool, err error) {
 	for _, text := range warnings {
 		fmt.Fprintln(os.Stderr, "warning:", text)
 	}
-	return len(warnings) > 0, c.withConnectors(c.Verify(ctx))
+	return len(warnings) > 0, joinDistinct(c.Verify(ctx), ofConnectors)
 }
 
-// withConnectors adds the mistakes in the file's connectors to those in the node's settings.
-func (c *ConfigCheck) withConnectors(ofNode error) error {
+// checkConnectors reports whether the file has settings for connectors, and returns the mistakes in them.
+func (c *ConfigCheck) checkConnectors() (bool, error) {
 	if info, err := os.Stat(c.ConfigFile); err != nil || !info.Mode().IsRegular() { // a pipe cannot be read twice
-		return ofNode
+		return false, nil
 	}
-	err := connectorcmd.Check(c.ConfigFile)
-	if err != nil && ofNode != nil && strings.Contains(ofNode.Error(), err.Error()) { // both report a file that is not YAML
-		return ofNode
+	return connectorcmd.Check(c.ConfigFile)
+}
+
+// configuresNode reports whether the file, the environment or a flag gives any setting of a node.
+func (c *ConfigCheck) configuresNode() bool {
+	return slices.ContainsFunc(c.Settings(), func(s gateway.SettingReport) bool {
+		return s.Name != settings.FileFlag && s.Source != settings.Default
+	})
+}
+
+// joinDistinct joins two errors, unless the first includes the second. Both checks report a file that is not YAML.
+func joinDistinct(first, second error) error {
+	if first != nil && second != nil && strings.Contains(first.Error(), second.Error()) {
+		return first
 	}
-	return errors.Join(ofNode, err)
+	return errors.Join(first, second)
 }
 
 // ConfigShow holds the flags of the config show command.

@@ -158,6 +158,12 @@ func TestConfigCheckReadsTheConnectorsThatANodeIgnores(t *testing.T) {
 	if out, err := node(t, "config", "show", file).CombinedOutput(); err != nil {
 		t.Errorf("the node's settings: %s%v", out, err)
 	}
+	if err := os.WriteFile(file, []byte("connectors: [{name: links, type: calendar-links}]\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := node(t, "config", "check", file).CombinedOutput(); string(out) != file+": nothing is wrong\n" {
+		t.Errorf("a file without a node's settings: %s%v", out, err)
+	}
 }
 
 func TestTwoProcessesRunALinkAndOneIsStopped(t *testing.T) {

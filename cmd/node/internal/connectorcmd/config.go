@@ -31,10 +31,11 @@ type config struct {
 	entries []runner.Entry
 }
 
-// Check returns the mistakes in the part of a configuration file that concerns connectors, each with its line.
-func Check(path string) error {
-	_, err := load(path, builtin.Types)
-	return err
+// Check reports whether a configuration file has settings for connectors, and returns the mistakes in them, each with its
+// line.
+func Check(path string) (found bool, err error) {
+	c, err := load(path, builtin.Types)
+	return len(c.entries)+len(c.Server) > 0 || c.KeyFile != "" || c.Listen != "", err
 }
 
 func load(path string, types []connectors.Type) (c config, err error) {
