@@ -58,7 +58,7 @@ func BenchmarkLock(b *testing.B) {
 }
 
 // BenchmarkIdle measures the program's cost while nothing changes, with the microphone sensed too. An iteration is one
-// second, so run it with -benchtime 120x.
+// second, so run it with -benchtime 150x.
 func BenchmarkIdle(b *testing.B) {
 	f := newOffice(b, gatewaytest.Options{})
 	desktoptest.StartSound(b)
