@@ -111,24 +111,43 @@ test('a session works at every node, in two tabs, until the user signs out', asy
       await second.reload();
       await expect(signInLink(second)).toBeVisible();
     });
-
-    await test.step('an open page says that its user’s access has ended', async () => {
-      await signInLink(second).click();
-      await signedIn(second);
-      const { user } = await second.evaluate(async () => {
-        const { token } = await (await fetch('session/token', { method: 'POST', headers: { 'Rollcall-Page': '1' } })).json();
-        return (await fetch('v1/me', { headers: { Authorization: `Bearer ${token}` } })).json();
-      });
-      const file = info.outputPath('leavers.csv');
-      await writeFile(file, `Rollcall ID,Active\n${user},no\n`);
-      await nodes[0].command('directory', 'on');
-      await nodes[0].command('directory', 'import', file);
-      await expect(second.getByText('Your access has ended')).toBeVisible();
-    });
     expect(problems).toEqual([]);
   } finally {
     provider.kill();
     balancer.server.close().closeAllConnections();
     await Promise.all(nodes.map((node) => node.stop()));
+  }
+});
+
+// The token must outlast the test, or its renewal would end the session anyway.
+test('an open page says that its user is deactivated', async ({ page }, info) => {
+  const balancer = new Balancer();
+  await once(balancer.server, 'listening');
+  const url = `http://localhost:${(balancer.server.address() as AddressInfo).port}${PREFIX}`;
+  const provider = spawn(path.join(info.project.testDir, '../../tools/oidc/serve'),
+    ['--redirect-uri', `${url}/session/callback`, '--token-life', '3600'], { stdio: ['ignore', 'pipe', 'ignore'] });
+  try {
+    const issuer = String((await once(provider.stdout, 'data'))[0]).trim();
+    const [secret, leavers] = [info.outputPath('secret'), info.outputPath('leavers.csv')];
+    await writeFile(secret, 'secret\n');
+    const node = await Node.start(undefined, '--drain-timeout', '0s', '--no-fsync', '--issuer', issuer, '--audience', 'api://rollcall', '--tenant', 'example',
+      '--page', '--page-url', url, '--page-client-id', 'rollcall', '--page-client-secret-file', secret,
+      '--page-scope', 'Presence.Read.All Presence.ReadWrite', '--page-parameter', 'prompt=consent');
+    balancer.nodes = [node];
+    await node.command('directory', 'on');
+    await page.goto(`${url}/`);
+    await signInLink(page).click();
+    await signedIn(page);
+    const { user } = await page.evaluate(async () => {
+      const { token } = await (await fetch('session/token', { method: 'POST', headers: { 'Rollcall-Page': '1' } })).json();
+      return (await fetch('v1/me', { headers: { Authorization: `Bearer ${token}` } })).json();
+    });
+    await writeFile(leavers, `Rollcall ID,Active\n${user},no\n`);
+    await node.command('directory', 'import', leavers);
+    await expect(page.getByText('Your access has ended')).toBeVisible();
+  } finally {
+    provider.kill();
+    balancer.server.close().closeAllConnections();
+    await Promise.all(balancer.nodes.map((node) => node.stop()));
   }
 });
