@@ -291,7 +291,7 @@ func (u *user) commit(f *pendingCommit) {
 	// Clearing elements that never existed must not give an unknown user a first version either.
 	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
 	if f.announced || r.version == 0 && !onlyBlocks && !onlyCleared {
-		r.clock.Observe(r.policy().Version) // the policy that causes this change may have been set in the same millisecond
+		r.clock.Observe(r.policy().Version)           // the policy that causes this change may have been set in the same millisecond
 		f.version = r.clock.Next(u.owner.Latest(now)) // use cluster time, so that the version is not below a policy's version, which viewers may already have
 	}
 	r.pending = f
