@@ -79,7 +79,8 @@ func (s *Subscriber) answered(now time.Time, l *line, res Response) {
 	renewal := d.request.Peer.Tag != ""
 	switch {
 	case d.request.Expires == 0:
-		s.restart(l, now)
+		// The dialog stays for a moment, so that its last NOTIFY is not refused.
+		s.renewals.put(l, now.Add(minGap))
 	case res.Status/100 == 2 && res.Expires > 0:
 		if renewal {
 			l.failures = 0

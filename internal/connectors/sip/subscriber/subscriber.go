@@ -193,6 +193,9 @@ func (s *Subscriber) serve(now time.Time, l *line) {
 		l.dialog, s.dialogs[d.request.CallID] = d, l
 		// A caller that is a little late may catch up, so that the rate does not depend on its timer.
 		s.nextStart = later(s.nextStart, now.Add(-maxInFlight*startInterval)).Add(startInterval)
+	case d.request.Expires == 0:
+		s.restart(l, now)
+		return
 	case !d.notified && !l.removed:
 		s.fail(now, l, "the telephone system accepts the subscription, but its notifications do not arrive", 0)
 		return

@@ -297,6 +297,17 @@ func TestRemovedExtensionsAreUnsubscribed(t *testing.T) {
 	}
 }
 
+func TestTheLastNotificationMayFollowTheResponse(t *testing.T) {
+	w := newWorld(t, 2).run(time.Second)
+	last := w.subscription("201").next(dialoginfo.Document{})
+	last.State, w.mute = "terminated", true
+	w.s.Watch(w.now, nil)
+	w.run(0).deliver(last)
+	if sum := w.run(time.Second).s.Summary(); sum.Dialogs != 0 {
+		t.Errorf("%d dialogs remain", sum.Dialogs)
+	}
+}
+
 // After any history of faults, each extension has one working subscription and shows its true state.
 func TestRandomFaults(t *testing.T) {
 	for seed := range uint64(100) {
