@@ -184,14 +184,14 @@ components:
       required: [verdict, reasons, time, self, expect, copies, nodes]
       properties:
         <<: {time: *time, cluster: *string, self: *string, expect: *int, lastBackup: *time}
-        verdict: {type: string, enum: [well, degraded, down]}
+        verdict: {type: string, x-extensible-enum: [well, degraded, down]}
         reasons: {type: array, items: {$ref: "#/components/schemas/HealthReason"}, description: The most severe first.}
         copies: {type: integer, description: The number of nodes that store each user now.}
         nodes: {type: array, items: {$ref: "#/components/schemas/HealthNode"}}
     HealthReason:
       type: object
       required: [check, level, text, advice]
-      properties: {check: *string, level: {type: string, enum: [note, degraded, down]}, text: *string, advice: *string}
+      properties: {check: *string, level: {type: string, x-extensible-enum: [note, degraded, down]}, text: *string, advice: *string}
     HealthMember:
       type: object
       required: [id, name, version, state, since, started, stores, gateway, leaving]
