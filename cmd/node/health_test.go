@@ -73,15 +73,19 @@ func TestHealthFollowsTheLossOfNodes(t *testing.T) {
 	if err := n2.process.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	n1.awaitHealth(t, `n2 (gave no answer|has been dead)`)
+	exits(t, 1, `members: n2 (gave no answer|has been dead)`, "health", "--admin", n1.admin)
 	n2.end(t, syscall.SIGKILL)
 	n1.awaitHealth(t, `n2 has been dead.*`+noCopy)
 	exits(t, 1, `not safe now:\n  1 member would remain`, "drain", "--if-safe", "--admin", n1.admin)
+	if status, body := request(t, http.MethodPost, n1.admin+"/admin/v1/drain?ifSafe", "", ""); status != http.StatusBadRequest {
+		t.Fatalf("the node itself answers a safe drain with %d %s", status, body)
+	}
 	n3.awaitHealth(t, `^{"verdict":"degraded".*n2 has been dead`)
 	exits(t, 0, `^! 1 member would remain(?s).*drained after`, "drain", "--admin", n1.admin)
 	if err := n1.ended(t); err != nil {
 		t.Fatal(err)
 	}
+	n3.awaitHealth(t, `^{"verdict":"down"`)
 	exits(t, 2, `^down: (?s).*No node is ready`, "health", "--admin", n3.admin)
 	exits(t, 2, `^no verdict: no node answers`, "health", "--admin", n1.admin)
 	exits(t, 80, `unknown flag`, "health", "--jsno")

@@ -44,10 +44,12 @@ func (h *healthRoutes) report(ctx context.Context) health.Report {
 	ctx, cancel := context.WithTimeout(ctx, healthWait)
 	defer cancel()
 	v := health.View{Cluster: h.view.Cluster, Self: h.view.ID, Asked: h.now()}
-	own := h.figures() // read directly, so that a node that cannot send messages still reports itself
 	answers, missing := survey[health.Figures](ctx, h.surveyor, "health", nil)
+	// This node's figures come from the same list of members as the report, which may have changed during the survey.
+	cluster := h.view.report()
+	own := h.figures(cluster)
 	v.Now = h.now()
-	for _, m := range h.view.report().HealthMembers() {
+	for _, m := range cluster.HealthMembers() {
 		n := health.Node{Member: m}
 		answer := slices.IndexFunc(answers, func(a nodeAnswer[health.Figures]) bool { return a.ID == m.ID })
 		failure := slices.IndexFunc(missing, func(f MissingNode) bool { return f.ID == m.ID })
@@ -69,14 +71,12 @@ func (h *healthRoutes) report(ctx context.Context) health.Report {
 	return health.Judge(v)
 }
 
-// figures returns this node's figures.
-func (h *healthRoutes) figures() health.Figures {
+// figures returns this node's figures, given its view of the cluster.
+func (h *healthRoutes) figures(r *ClusterReport) health.Figures {
 	// This is read before Draining. drainIfSafe begins the drain before it lowers the counter, so one of the two shows.
 	wantsToDrain := h.wantsToDrain.Load() > 0
-	r := h.view.report()
-	f := h.monitor.Figures(r.HealthMembers())
+	f := r.CompleteFigures(h.monitor.Figures(r.HealthMembers()))
 	f.WantsToDrain = wantsToDrain
-	r.AddFigures(&f)
 	if err := h.ready(); err != nil {
 		f.NotReady = err.Error()
 	}
@@ -84,7 +84,7 @@ func (h *healthRoutes) figures() health.Figures {
 }
 
 func (h *healthRoutes) localHealth(context.Context, struct{}) (health.Figures, error) {
-	return h.figures(), nil
+	return h.figures(h.view.report()), nil
 }
 
 // drainIfSafe begins the drain, unless the health report has a reason against it.
@@ -140,8 +140,8 @@ func (r *ClusterReport) HealthMembers() []health.Member {
 	return list
 }
 
-// AddFigures adds to f what the report says about the node that made it.
-func (r *ClusterReport) AddFigures(f *health.Figures) {
+// CompleteFigures returns f together with what the report says about the node that made it.
+func (r *ClusterReport) CompleteFigures(f health.Figures) health.Figures {
 	s := &r.Shards
 	f.Table, f.Unsettled, f.KeptForOthers = r.TableHash, r.Copies.Unsettled, r.Copies.Extra
 	f.Moving = s.Awaited + s.Taking + s.Held + s.Yielding
@@ -155,4 +155,5 @@ func (r *ClusterReport) AddFigures(f *health.Figures) {
 			f.Admin = net.JoinHostPort(peerHost, port)
 		}
 	}
+	return f
 }

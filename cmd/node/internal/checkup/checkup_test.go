@@ -80,10 +80,13 @@ func TestCheckBeforeADrain(t *testing.T) {
 		keyboard io.Reader
 		result   string
 	}{
-		"safe":                 {safe, Precaution{}, strings.NewReader("no\n"), "^<nil>$"},
-		"a script is warned":   {risky, Precaution{}, nil, "^! One copy.\n<nil>$"},
-		"a person agrees":      {risky, Precaution{}, strings.NewReader(" Yes\r\n"), `^! One copy.\nDrain n1 anyway\? \[y/N\] <nil>$`},
-		"a person hits enter":  {risky, Precaution{}, strings.NewReader("\n"), "was not drained$"},
+		"safe":                {safe, Precaution{}, strings.NewReader("no\n"), "^<nil>$"},
+		"a script is warned":  {risky, Precaution{}, nil, "^! One copy.\n<nil>$"},
+		"a person agrees":     {risky, Precaution{}, strings.NewReader(" Yes\r\n"), `^! One copy.\nDrain n1 anyway\? \[y/N\] <nil>$`},
+		"a person hits enter": {risky, Precaution{}, strings.NewReader("\n"), "was not drained$"},
+		"with --if-safe":      {risky, Precaution{IfSafe: true}, strings.NewReader("y\n"), "^the node was not drained.*\n  One copy.$"},
+		"draining already": {map[string][]string{"health": {`{"verdict":"down","self":"a","nodes":[{"id":"a","figures":{"draining":true}}]}`}},
+			Precaution{IfSafe: true}, nil, "^<nil>$"},
 		"with --yes":           {risky, Precaution{Yes: true}, strings.NewReader("\n"), "^! One copy.\n<nil>$"},
 		"older and safe":       {older("alive"), Precaution{IfSafe: true}, nil, "^! n1 is of an older release.*\n<nil>$"},
 		"older and not safe":   {older("dead"), Precaution{IfSafe: true}, nil, "^the node was not drained.*\n  1 member would remain"},

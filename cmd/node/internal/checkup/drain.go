@@ -39,11 +39,8 @@ func (p *Precaution) Check(ctx context.Context, node *adminapi.Client) error {
 func (p *Precaution) check(ctx context.Context, node *adminapi.Client, keyboard io.Reader, stderr io.Writer) error {
 	report, err := fetch(ctx, node)
 	older := errors.Is(err, adminapi.ErrNoRoute)
-	switch {
-	case p.IfSafe && err == nil:
-		return nil // the node decides
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-	case err != nil: // the node is of an older release, or the caller may drain it but not read its health report
+	if err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		// The node is of an older release, or the caller may drain it but not read its health report.
 		report, err = judgeView(ctx, node)
 	}
 	switch {
@@ -53,6 +50,9 @@ func (p *Precaution) check(ctx context.Context, node *adminapi.Client, keyboard 
 		return nil // the request for the drain gives its own error, or succeeds as it does in earlier releases
 	}
 	self := report.Node(report.Self)
+	if self.Figures != nil && self.Figures.Draining {
+		return nil // the command only follows the drain that is under way
+	}
 	if p.IfSafe && !self.SafeToDrain {
 		return errors.New("the node was not drained, because that is not safe now:\n  " + strings.Join(self.DrainRisks, "\n  "))
 	}
@@ -108,8 +108,7 @@ func judgeView(ctx context.Context, node *adminapi.Client) (*health.Report, erro
 	for i, m := range view.HealthMembers() {
 		n := health.Node{Member: m}
 		if m.ID == view.Self {
-			n.Figures = &health.Figures{}
-			view.AddFigures(n.Figures)
+			n.Figures = new(view.CompleteFigures(health.Figures{}))
 		} else if m.State != health.Alive || !view.Members[i].Admitted {
 			n.Silent = "the node does not reach it"
 		}
