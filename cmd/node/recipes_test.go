@@ -72,7 +72,7 @@ func TestRecipes(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"curl", "jq"} {
 		if _, err := exec.LookPath(program); err != nil {
-			skip.OutsideCI(t, program+" is not installed: tools/need "+program)
+			skip.OutsideCI(t, "%s is not installed: tools/need %[1]s", program)
 		}
 	}
 	var color atomic.Value
