@@ -9,6 +9,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"rollcall/client"
 	"rollcall/internal/health"
@@ -104,10 +105,16 @@ func TestHealthFollowsTheLossOfNodes(t *testing.T) {
 func TestOnlyOneOfSimultaneousSafeDrainsGoesAhead(t *testing.T) {
 	t.Parallel()
 	nodes, _ := threeNodes(t)
-	answers, statuses := make([]string, len(nodes)), make([]int, len(nodes))
-	within(t, nodes[0], func() string { // on a starved machine all may be refused, because a node answers late
+	third := nodes[2].process.Process
+	answers, statuses := make([]string, 2), make([]int, 2)
+	within(t, nodes[0], func() string { // on a starved machine both may be refused, because a node answers late
+		// While the third node is paused, the two others have each other's answers and cannot decide yet.
+		if err := third.Signal(syscall.SIGSTOP); err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(150*time.Millisecond, func() { _ = third.Signal(syscall.SIGCONT) }) // on error the test runs out of time
 		var wg sync.WaitGroup
-		for i, m := range nodes {
+		for i, m := range nodes[:2] {
 			wg.Go(func() {
 				statuses[i], answers[i] = request(t, http.MethodPost, m.admin+"/admin/v1/drain?ifSafe", "", "")
 			})
@@ -117,7 +124,7 @@ func TestOnlyOneOfSimultaneousSafeDrainsGoesAhead(t *testing.T) {
 		}
 		return strings.Join(answers, "\n")
 	})
-	if slices.Sort(statuses); !slices.Equal(statuses, []int{http.StatusAccepted, http.StatusBadRequest, http.StatusBadRequest}) {
+	if slices.Sort(statuses); !slices.Equal(statuses, []int{http.StatusAccepted, http.StatusBadRequest}) {
 		t.Errorf("the answers are\n%s", strings.Join(answers, "\n"))
 	}
 }

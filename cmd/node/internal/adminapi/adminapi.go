@@ -51,7 +51,7 @@ func (o *Client) Do(ctx context.Context, method, path string) ([]byte, error) {
 }
 
 // ErrNoRoute is wrapped by the error for a server that does not know a route.
-var ErrNoRoute = errors.New("is it a node's --admin-listen, not its public address, and the node of this version?") //nolint:staticcheck // it ends a message
+var ErrNoRoute = errors.New("is it a node's --admin-listen, not its public address, and the node of this version?")
 
 // StatusError converts an unsuccessful response from the server admin to an error that is safe to print.
 func StatusError(admin, path string, status int, body []byte) error {
