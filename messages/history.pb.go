@@ -40,6 +40,7 @@ type Sources struct {
 	Incomplete    bool                   `protobuf:"varint,12,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // other nodes may have more elements
 	OptIn         bool                   `protobuf:"varint,140,opt,name=opt_in,json=optIn,proto3" json:"opt_in,omitempty"`
 	WithoutDevice bool                   `protobuf:"varint,160,opt,name=without_device,json=withoutDevice,proto3" json:"without_device,omitempty"`
+	Endings       []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"` // for the devices among elements that are absent or have just ended, if the cause is known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -170,6 +171,13 @@ func (x *Sources) GetWithoutDevice() bool {
 		return x.WithoutDevice
 	}
 	return false
+}
+
+func (x *Sources) GetEndings() []*Ending {
+	if x != nil {
+		return x.Endings
+	}
+	return nil
 }
 
 // ReadSources requests a user's elements from the user's actor, or from a node's stored copy.
@@ -562,7 +570,7 @@ var File_history_proto protoreflect.FileDescriptor
 
 const file_history_proto_rawDesc = "" +
 	"\n" +
-	"\rhistory.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\xb5\x03\n" +
+	"\rhistory.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\xe5\x03\n" +
 	"\aSources\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\rR\achanged\x12\x1a\n" +
@@ -580,7 +588,8 @@ const file_history_proto_rawDesc = "" +
 	"incomplete\x18\f \x01(\bR\n" +
 	"incomplete\x12\x16\n" +
 	"\x06opt_in\x18\x8c\x01 \x01(\bR\x05optIn\x12&\n" +
-	"\x0ewithout_device\x18\xa0\x01 \x01(\bR\rwithoutDevice\"J\n" +
+	"\x0ewithout_device\x18\xa0\x01 \x01(\bR\rwithoutDevice\x12.\n" +
+	"\aendings\x18\xd2\x01 \x03(\v2\x13.rollcall.v1.EndingR\aendings\"J\n" +
 	"\vReadSources\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\tR\x05block\"4\n" +
@@ -629,21 +638,23 @@ var file_history_proto_goTypes = []any{
 	(*HistoryErased)(nil), // 7: rollcall.v1.HistoryErased
 	(*Element)(nil),       // 8: rollcall.v1.Element
 	(*State)(nil),         // 9: rollcall.v1.State
-	(*User)(nil),          // 10: rollcall.v1.User
-	(*WriteStamp)(nil),    // 11: rollcall.v1.WriteStamp
+	(*Ending)(nil),        // 10: rollcall.v1.Ending
+	(*User)(nil),          // 11: rollcall.v1.User
+	(*WriteStamp)(nil),    // 12: rollcall.v1.WriteStamp
 }
 var file_history_proto_depIdxs = []int32{
 	8,  // 0: rollcall.v1.Sources.elements:type_name -> rollcall.v1.Element
 	9,  // 1: rollcall.v1.Sources.state:type_name -> rollcall.v1.State
-	10, // 2: rollcall.v1.ReadSources.user:type_name -> rollcall.v1.User
-	10, // 3: rollcall.v1.ReadHistory.user:type_name -> rollcall.v1.User
-	11, // 4: rollcall.v1.Erase.write:type_name -> rollcall.v1.WriteStamp
-	10, // 5: rollcall.v1.EraseHistory.user:type_name -> rollcall.v1.User
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	10, // 2: rollcall.v1.Sources.endings:type_name -> rollcall.v1.Ending
+	11, // 3: rollcall.v1.ReadSources.user:type_name -> rollcall.v1.User
+	11, // 4: rollcall.v1.ReadHistory.user:type_name -> rollcall.v1.User
+	12, // 5: rollcall.v1.Erase.write:type_name -> rollcall.v1.WriteStamp
+	11, // 6: rollcall.v1.EraseHistory.user:type_name -> rollcall.v1.User
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_history_proto_init() }

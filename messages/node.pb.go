@@ -228,8 +228,9 @@ type Publish struct {
 	Again         bool                   `protobuf:"varint,7,opt,name=again,proto3" json:"again,omitempty"`       // a repetition; it applies only if the device has no session, or one older than stamp
 	Stamp         uint64                 `protobuf:"fixed64,8,opt,name=stamp,proto3" json:"stamp,omitempty"`      // stamp of the session that the device's endpoint knows to be stored; 0 if none
 	StampNode     uint64                 `protobuf:"fixed64,9,opt,name=stamp_node,json=stampNode,proto3" json:"stamp_node,omitempty"`
-	Trace         string                 `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"` // W3C traceparent; empty if not traced
-	Write         *WriteStamp            `protobuf:"bytes,11,opt,name=write,proto3" json:"write,omitempty"` // not set for the renewal of a lease
+	Trace         string                 `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"`     // W3C traceparent; empty if not traced
+	Write         *WriteStamp            `protobuf:"bytes,11,opt,name=write,proto3" json:"write,omitempty"`     // not set for the renewal of a lease
+	Ending        uint32                 `protobuf:"varint,210,opt,name=ending,proto3" json:"ending,omitempty"` // why the device is absent, as an ending.Cause; 0 if it is present or the cause is unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,6 +340,13 @@ func (x *Publish) GetWrite() *WriteStamp {
 		return x.Write
 	}
 	return nil
+}
+
+func (x *Publish) GetEnding() uint32 {
+	if x != nil {
+		return x.Ending
+	}
+	return 0
 }
 
 type Published struct {
@@ -2348,6 +2356,7 @@ type Adopt struct {
 	Told          uint64                 `protobuf:"fixed64,4,opt,name=told,proto3" json:"told,omitempty"` // the newest version that was sent to watchers but is not stored
 	Hosts         []*Host                `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	Registrations []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"` // all watchers, sent in the last part; if empty, they register again themselves
+	Endings       []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"`           // the devices that are absent, but whose sessions have not ended yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2420,6 +2429,13 @@ func (x *Adopt) GetHosts() []*Host {
 func (x *Adopt) GetRegistrations() []*Register {
 	if x != nil {
 		return x.Registrations
+	}
+	return nil
+}
+
+func (x *Adopt) GetEndings() []*Ending {
+	if x != nil {
+		return x.Endings
 	}
 	return nil
 }
@@ -3519,7 +3535,7 @@ const file_node_proto_rawDesc = "" +
 	"\aelement\x18\x02 \x01(\v2\x14.rollcall.v1.ElementR\aelement\x12\x1d\n" +
 	"\n" +
 	"must_exist\x18\x03 \x01(\bR\tmustExist\x12\x16\n" +
-	"\x06repeat\x18\x04 \x01(\bR\x06repeat\"\xc8\x02\n" +
+	"\x06repeat\x18\x04 \x01(\bR\x06repeat\"\xe1\x02\n" +
 	"\aPublish\x123\n" +
 	"\tmutations\x18\x01 \x03(\v2\x15.rollcall.v1.MutationR\tmutations\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -3533,7 +3549,8 @@ const file_node_proto_rawDesc = "" +
 	"stamp_node\x18\t \x01(\x06R\tstampNode\x12\x14\n" +
 	"\x05trace\x18\n" +
 	" \x01(\tR\x05trace\x12-\n" +
-	"\x05write\x18\v \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xc7\x01\n" +
+	"\x05write\x18\v \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12\x17\n" +
+	"\x06ending\x18\xd2\x01 \x01(\rR\x06ending\"\xc7\x01\n" +
 	"\tPublished\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12(\n" +
@@ -3688,14 +3705,15 @@ const file_node_proto_rawDesc = "" +
 	"\vlogins_wait\x18\x01 \x01(\bR\n" +
 	"loginsWait\"$\n" +
 	"\fHandoffState\x12\x14\n" +
-	"\x05state\x18\x01 \x01(\rR\x05state\"\xf7\x01\n" +
+	"\x05state\x18\x01 \x01(\rR\x05state\"\xa7\x02\n" +
 	"\x05Adopt\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x06R\aversion\x12\x12\n" +
 	"\x04told\x18\x04 \x01(\x06R\x04told\x12'\n" +
 	"\x05hosts\x18\x05 \x03(\v2\x11.rollcall.v1.HostR\x05hosts\x12;\n" +
-	"\rregistrations\x18\x06 \x03(\v2\x15.rollcall.v1.RegisterR\rregistrations\"v\n" +
+	"\rregistrations\x18\x06 \x03(\v2\x15.rollcall.v1.RegisterR\rregistrations\x12.\n" +
+	"\aendings\x18\xd2\x01 \x03(\v2\x13.rollcall.v1.EndingR\aendings\"v\n" +
 	"\x04Host\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x1c\n" +
@@ -3850,6 +3868,7 @@ var file_node_proto_goTypes = []any{
 	(*User)(nil),                // 55: rollcall.v1.User
 	(*UserRun)(nil),             // 56: rollcall.v1.UserRun
 	(*Policy)(nil),              // 57: rollcall.v1.Policy
+	(*Ending)(nil),              // 58: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
 	52, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
@@ -3891,25 +3910,26 @@ var file_node_proto_depIdxs = []int32{
 	54, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
 	34, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
 	14, // 38: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
-	1,  // 39: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	57, // 40: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
-	1,  // 41: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	55, // 42: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	56, // 43: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	56, // 44: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	53, // 45: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 46: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	55, // 47: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	55, // 48: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
-	3,  // 49: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	55, // 50: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
-	0,  // 51: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	55, // 52: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	58, // 39: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	1,  // 40: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	57, // 41: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	1,  // 42: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
+	55, // 43: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	56, // 44: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	56, // 45: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	53, // 46: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 47: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	55, // 48: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	55, // 49: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 50: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	55, // 51: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 52: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	55, // 53: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }

@@ -1762,6 +1762,75 @@ func (x *Policy) GetWithoutDevice() bool {
 	return false
 }
 
+// Ending says why a device stopped renewing its session.
+type Ending struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Endpoint      string                 `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	Cause         uint32                 `protobuf:"varint,2,opt,name=cause,proto3" json:"cause,omitempty"` // an ending.Cause
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`    // id of the node that the device was connected to; empty if unknown
+	At            int64                  `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`       // when the user's owner learned of it, in Unix ms; 0 if that was only at the end of the session
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ending) Reset() {
+	*x = Ending{}
+	mi := &file_presence_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ending) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ending) ProtoMessage() {}
+
+func (x *Ending) ProtoReflect() protoreflect.Message {
+	mi := &file_presence_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ending.ProtoReflect.Descriptor instead.
+func (*Ending) Descriptor() ([]byte, []int) {
+	return file_presence_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Ending) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *Ending) GetCause() uint32 {
+	if x != nil {
+		return x.Cause
+	}
+	return 0
+}
+
+func (x *Ending) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Ending) GetAt() int64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
 var File_presence_proto protoreflect.FileDescriptor
 
 const file_presence_proto_rawDesc = "" +
@@ -1910,7 +1979,12 @@ const file_presence_proto_rawDesc = "" +
 	"\x06opt_in\x18\x8c\x01 \x01(\bR\x05optIn\x12\x17\n" +
 	"\x06mutual\x18\x8d\x01 \x01(\bR\x06mutual\x12&\n" +
 	"\x0ewithout_device\x18\xa0\x01 \x01(\bR\rwithoutDeviceB\r\n" +
-	"\v_history_msB\x13Z\x11rollcall/messagesb\x06proto3"
+	"\v_history_ms\"^\n" +
+	"\x06Ending\x12\x1a\n" +
+	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x14\n" +
+	"\x05cause\x18\x02 \x01(\rR\x05cause\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x0e\n" +
+	"\x02at\x18\x04 \x01(\x03R\x02atB\x13Z\x11rollcall/messagesb\x06proto3"
 
 var (
 	file_presence_proto_rawDescOnce sync.Once
@@ -1924,7 +1998,7 @@ func file_presence_proto_rawDescGZIP() []byte {
 	return file_presence_proto_rawDescData
 }
 
-var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_presence_proto_goTypes = []any{
 	(*WriteStamp)(nil),    // 0: rollcall.v1.WriteStamp
 	(*User)(nil),          // 1: rollcall.v1.User
@@ -1948,6 +2022,7 @@ var file_presence_proto_goTypes = []any{
 	(*Stored)(nil),        // 19: rollcall.v1.Stored
 	(*Change)(nil),        // 20: rollcall.v1.Change
 	(*Policy)(nil),        // 21: rollcall.v1.Policy
+	(*Ending)(nil),        // 22: rollcall.v1.Ending
 }
 var file_presence_proto_depIdxs = []int32{
 	4,  // 0: rollcall.v1.Element.session:type_name -> rollcall.v1.Session
@@ -2002,7 +2077,7 @@ func file_presence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_presence_proto_rawDesc), len(file_presence_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
