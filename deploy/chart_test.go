@@ -85,6 +85,22 @@ func TestChartGivesThePageItsSecret(t *testing.T) {
 		"page: true\n", `page-client-secret-file: "`+folder+`/client-secret"`)
 }
 
+func TestChartEncryptsTheAdminPort(t *testing.T) {
+	begin(t)
+	objects := render(t, "adminTLSSecret=operators,podMonitor.enabled=true")
+	pod := objects["StatefulSet/rollcall"].at("spec.template.spec")
+	node := pod.at("containers").named("rollcall")
+	has(t, pod.at("volumes").named("admin-tls").text("secret.secretName"), "operators")
+	folder := node.at("volumeMounts").named("admin-tls").text("mountPath")
+	has(t, objects["ConfigMap/rollcall"].at("data").fields()["rollcall.yaml"].(string),
+		`admin-tls-cert: "`+folder+`/tls.crt"`, `admin-tls-key: "`+folder+`/tls.key"`)
+	has(t, node.at("env").named("ROLLCALL_ADMIN_CA_FILE").text("value"), folder+"/ca.crt")
+	for _, probe := range []string{"startupProbe", "livenessProbe", "readinessProbe"} {
+		has(t, node.text(probe+".httpGet.scheme"), "HTTPS")
+	}
+	has(t, objects["PodMonitor/rollcall"].text("spec.podMetricsEndpoints"), "scheme:https", "serverName:rollcall-nodes", "name:operators")
+}
+
 func TestChartRunsConnectors(t *testing.T) {
 	begin(t)
 	if _, ok := render(t, "podMonitor.enabled=true")["Deployment/rollcall-connectors"]; ok {

@@ -111,8 +111,9 @@ func joinDistinct(first, second error) error {
 
 // ConfigShow holds the flags of the config show command.
 type ConfigShow struct {
-	Admin        string `placeholder:"URL" help:"Ask the running node with this admin URL, such as http://127.0.0.1:8081."`
-	NodeSettings `embed:""`
+	Admin          string `placeholder:"URL" help:"Ask the running node with this admin URL, such as http://127.0.0.1:8081."`
+	adminapi.Trust `embed:""`
+	NodeSettings   `embed:""`
 }
 
 // Run prints YAML that can be used as a configuration file.
@@ -124,7 +125,7 @@ func (c *ConfigShow) Run(ctx context.Context) error {
 		return showSettings(os.Stdout, c.Settings())
 	}
 	var inForce []gateway.SettingReport
-	node := adminapi.Client{Admin: c.Admin, Credential: adminapi.Credential{AdminTokenFile: c.AdminTokenFile}}
+	node := adminapi.Client{Admin: c.Admin, Credential: adminapi.Credential{AdminTokenFile: c.AdminTokenFile, Trust: c.Trust}}
 	if err := node.DoJSON(ctx, http.MethodGet, "/admin/v1/config", &inForce); err != nil {
 		return err
 	}

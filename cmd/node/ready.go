@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,9 +19,10 @@ import (
 
 // Ready holds the flags of the ready command, a health check for the container image, which has no other programs.
 type Ready struct {
-	Admin string        `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's admin API (--admin-listen)."`
-	Wait  time.Duration `help:"How long to wait for it, as 1m. Default: ask once."`
-	JSON  bool          `name:"json" help:"Print the result as JSON, one value per line."`
+	Admin          string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's admin API (--admin-listen)."`
+	adminapi.Trust `embed:""`
+	Wait           time.Duration `help:"How long to wait for it, as 1m. Default: ask once."`
+	JSON           bool          `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
 const readyEvery = 250 * time.Millisecond
@@ -53,14 +55,19 @@ func (r *Ready) ask(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--admin must be a URL such as http://127.0.0.1:8081, not %q", r.Admin)
 	}
-	res, err := http.DefaultClient.Do(req)
+	client, err := r.HTTP()
 	if err != nil {
-		return fmt.Errorf("no node answers at %s (%w)", r.Admin, err)
+		return err
+	}
+	res, err := client.Do(req)
+	if err != nil {
+		return adminapi.ConnectError(r.Admin, err)
 	}
 	defer func() { _ = res.Body.Close() }()
 	var answer struct{ Status, Reason string }
-	if json.NewDecoder(io.LimitReader(res.Body, adminapi.MaxResponse)).Decode(&answer) != nil || answer.Status == "" {
-		return fmt.Errorf("%s is no node: its /readyz answers %s", r.Admin, display.Plain(res.Status))
+	body, _ := io.ReadAll(io.LimitReader(res.Body, adminapi.MaxResponse)) // a body that was cut off is not valid JSON
+	if json.Unmarshal(body, &answer) != nil || answer.Status == "" {
+		return cmp.Or(adminapi.SchemeError(r.Admin, res.StatusCode, body), fmt.Errorf("%s is no node: its /readyz answers %s", r.Admin, display.Plain(res.Status)))
 	}
 	if res.StatusCode != http.StatusOK {
 		return fmt.Errorf("not ready: %s", display.Plain(answer.Reason))

@@ -27,7 +27,8 @@ func (s *Flags) Verify(ctx context.Context) error {
 		errorOf(s.mode()), s.checkBlanks(), s.checkName(), s.checkLimits(),
 		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen), s.checkPorts(), s.checkData(),
 		errorOf(s.level()), errorOf(s.collector()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
-		s.checkTLS(), errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()), s.checkIssuers(), s.checkUserIDs(),
+		s.checkTLS(publicPair(s)), s.checkTLS(adminPair(s)),
+		errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()), s.checkIssuers(), s.checkUserIDs(),
 		s.checkPage(), s.checkLDAP(),
 	)
 	all := []error{s.mistakes}
@@ -71,16 +72,17 @@ func (s *Flags) checkLimits() error {
 		atLeastOne("--max-handshakes", s.Handshakes), copies)
 }
 
-func (s *Flags) checkTLS() error {
+func (s *Flags) checkTLS(p keyPair) error {
+	name := strings.TrimPrefix(p.flag, "--")
 	switch { // these two errors do not name the failed flag, or Verify would drop them
-	case s.settings.Failed("tls-cert") && s.TLSKey == "":
-		return errors.New("--tls-key is missing: a certificate needs its key")
-	case s.settings.Failed("tls-key") && s.TLSCert == "":
-		return errors.New("--tls-cert is missing: a key needs its certificate")
-	case (s.TLSCert == "") != (s.TLSKey == ""):
-		return errors.New("--tls-cert and --tls-key belong together")
+	case s.settings.Failed(name+"-cert") && p.key == "":
+		return fmt.Errorf("%s-key is missing: a certificate needs its key", p.flag)
+	case s.settings.Failed(name+"-key") && p.cert == "":
+		return fmt.Errorf("%s-cert is missing: a key needs its certificate", p.flag)
+	case (p.cert == "") != (p.key == ""):
+		return fmt.Errorf("%[1]s-cert and %[1]s-key belong together", p.flag)
 	}
-	return errorOf(readCertificate(s.TLSCert, s.TLSKey))
+	return errorOf(p.read())
 }
 
 // checkIssuers checks the issuers' settings. It fills in a missing audience, so that the other errors are found too.
@@ -189,8 +191,10 @@ func (s *Flags) Warnings() []string {
 	if s.AdminListen != "" && !loopback(s.AdminListen) && s.AdminTokenFile == "" {
 		warnings = append(warnings, "whoever reaches --admin-listen can take a backup and drain the node: give --admin-token-file")
 	}
-	if c, _ := readCertificate(s.TLSCert, s.TLSKey); c != nil && expired(c) { // Verify reports the error
-		warnings = append(warnings, "--tls-cert has expired, so clients refuse it: renew it")
+	for _, p := range []keyPair{publicPair(s), adminPair(s)} {
+		if c, _ := p.read(); c != nil && expired(c) { // Verify reports the error
+			warnings = append(warnings, p.flag+"-cert has expired, so clients refuse it: renew it")
+		}
 	}
 	for _, one := range s.settings {
 		if one.Name == "reset-data" && s.ResetData && one.Source != settings.CommandLine {

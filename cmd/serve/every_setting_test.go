@@ -35,7 +35,7 @@ func production(t *testing.T) map[string]string {
 	values := map[string]string{
 		"issuer": "https://id.example", "audience": "api://rollcall", "tenant": "example", "user-claim": "email",
 		"data": "store", "public-url": "https://presence.example", "trusted-proxy": "127.0.0.0/8", "tls-cert": "cert.pem", "tls-key": "key.pem",
-		"admin-listen": "192.0.2.1:8081", "admin-token-file": "tokens",
+		"admin-listen": "192.0.2.1:8081", "admin-token-file": "tokens", "admin-tls-cert": "cert.pem", "admin-tls-key": "key.pem",
 		"gossip-listen": "192.0.2.1:7946", "peer-listen": "192.0.2.1:7947", "join": "192.0.2.2:7946", "expect": "2", "cluster": "berlin", "secrets": "secrets/n1",
 	}
 	s, err := sources["file"](t, values, "name", "n1")

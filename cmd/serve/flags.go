@@ -24,7 +24,7 @@ import (
 type Flags struct {
 	ConfigFile     string `name:"config" placeholder:"FILE" help:"YAML file of settings, named as these flags. Variables such as ROLLCALL_ADMIN_LISTEN override it, and flags override both."`
 	Name           string `help:"Name of the node in logs, metrics and commands. Default: the host's."`
-	AdminTokenFile string `placeholder:"FILE" help:"File of admin tokens, one per line. Callers of --admin-listen from other machines need one for backup, drain and the like. Metrics and health need none."`
+	AdminTokenFile string `placeholder:"FILE" help:"File of admin tokens, one per line: TOKEN, or NAME ROLE TOKEN with the role read, helpdesk or full. Callers of --admin-listen from other machines need one for backup, drain and the like. Metrics and probes need none."`
 
 	Listen        string   `default:"127.0.0.1:8080" help:"Address that clients connect to."`
 	AdminListen   string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
@@ -40,6 +40,8 @@ type Flags struct {
 	Handshakes    int      `name:"max-handshakes" default:"500" help:"New sockets a second."`
 	TLSCert       string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
 	TLSKey        string   `type:"existingfile" help:"Private key in PEM."`
+	AdminTLSCert  string   `name:"admin-tls-cert" type:"existingfile" help:"Certificate chain in PEM; with --admin-tls-key, --admin-listen requires TLS from other machines."`
+	AdminTLSKey   string   `name:"admin-tls-key" type:"existingfile" help:"Private key of --admin-tls-cert in PEM."`
 	DevKey        string   `name:"dev-key" placeholder:"FILE" help:"Key of the development mode's tokens; nodes of a cluster that share it accept each other's. Default: a file next to the data directory, shared by a cluster's nodes there."`
 	Log           string   `enum:"text,json" default:"text" help:"Form of the log: text or json."`
 	Fsync         bool     `default:"true" negatable:"" help:"Sync every group of commits to disk before answering. Without it, commits survive a crash of the process, not of the machine."`

@@ -21,16 +21,16 @@ const rereadEvery = 2 * time.Second
 
 // live is the part of the configuration that changes while the node runs.
 type live struct {
-	certificate atomic.Pointer[tls.Certificate] // nil without TLS
-	adminTokens atomic.Pointer[[]string]
-	refused     atomic.Bool // the last reload failed
+	public, admin listenerTLS // their files are guarded by mu
+	adminTokens   atomic.Pointer[[]string]
+	refused       atomic.Bool // the last reload failed
 
-	mu                           sync.Mutex // held during a reload
-	input                        settings.Input
-	settings                     settings.Settings // the settings in effect
-	certFile, keyFile, tokenFile string
-	fileError                    string // the last logged error from rereading the files
-	implicitDev                  bool
+	mu          sync.Mutex // held during a reload
+	input       settings.Input
+	settings    settings.Settings // the settings in effect
+	tokenFile   string
+	fileError   string // the last logged error from rereading the files
+	implicitDev bool
 
 	stop     context.CancelFunc
 	watching sync.WaitGroup
@@ -42,21 +42,16 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	l.mu.Lock() // the admin listener answers before m.node is set
 	defer l.mu.Unlock()
 	l.input, l.settings, l.implicitDev = s.input, slices.Clone(s.settings), s.implicitDev()
-	l.certFile, l.keyFile, l.tokenFile = s.TLSCert, s.TLSKey, s.AdminTokenFile
-	certificate, errCert := readCertificate(l.certFile, l.keyFile)
+	l.tokenFile = s.AdminTokenFile
+	var errPublic, errAdmin error
+	c.Server.TLS, errPublic = l.public.open(publicPair(s))
+	c.Server.AdminTLS, errAdmin = l.admin.open(adminPair(s))
 	tokens, errTokens := ReadAdminTokens(l.tokenFile)
 	c.Traces, err = s.traces(ctx, c.Log)
-	if err := errors.Join(errCert, errTokens, err); err != nil {
+	if err := errors.Join(errPublic, errAdmin, errTokens, err); err != nil {
 		return errors.Join(err, closeAll(&c.Server))
 	}
-	l.certificate.Store(certificate)
 	l.adminTokens.Store(&tokens)
-	if certificate != nil {
-		c.Server.TLS = &tls.Config{
-			MinVersion:     tls.VersionTLS12,
-			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return l.certificate.Load(), nil },
-		}
-	}
 	c.Name, c.Server.Settings, c.Server.Reload = s.name(), l.inForce, m.Reload
 	c.Server.RecentLog = m.log.recent.all
 	c.Server.AdminTokens = func() []string { return *l.adminTokens.Load() }
@@ -102,11 +97,14 @@ func (l *live) observe(r prometheus.Registerer) {
 		}
 		return 1
 	}))
-	if l.certificate.Load() != nil {
+	for name, listener := range map[string]*listenerTLS{"public": &l.public, "admin": &l.admin} {
+		if listener.current.Load() == nil {
+			continue
+		}
 		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "rollcall_certificate_expiry_timestamp_seconds", Help: "When a certificate in use expires, in seconds since 1970.",
-			ConstLabels: prometheus.Labels{"certificate": "public"},
-		}, func() float64 { return float64(l.certificate.Load().Leaf.NotAfter.Unix()) }))
+			ConstLabels: prometheus.Labels{"certificate": name},
+		}, func() float64 { return float64(listener.current.Load().Leaf.NotAfter.Unix()) }))
 	}
 }
 
@@ -131,22 +129,24 @@ func (m *Main) watch(ctx context.Context, s *Flags) {
 	}
 }
 
-// reread applies changes to the files of the certificate, the admin tokens and --expect-file. It logs an invalid file
+// reread applies changes to the files of the certificates, the admin tokens and --expect-file. It logs an invalid file
 // only once.
 func (m *Main) reread(expectFile string) {
 	l := &m.live
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	m.userIDs.save()
-	certificate, errCert := renewed(l.certificate.Load(), l.certFile, l.keyFile)
-	m.useCertificate(certificate)
+	public, errPublic := l.public.files.renewed(l.public.current.Load())
+	admin, errAdmin := l.admin.files.renewed(l.admin.current.Load())
+	m.useCertificate(&l.public, public)
+	m.useCertificate(&l.admin, admin)
 	tokens, errTokens := ReadAdminTokens(l.tokenFile)
 	if errTokens == nil {
 		m.useAdminTokens(tokens)
 	}
 	before := l.fileError
 	l.fileError = ""
-	if err := errors.Join(errCert, errTokens, m.useExpect(expectFile)); err != nil {
+	if err := errors.Join(errPublic, errAdmin, errTokens, m.useExpect(expectFile)); err != nil {
 		if l.fileError = err.Error(); l.fileError != before {
 			m.log.Error("a changed file could not be loaded; keeping its previous contents", "error", err)
 		}
@@ -166,10 +166,14 @@ func (m *Main) useExpect(path string) error {
 }
 
 // useCertificate installs c unless it is nil, and reports whether it did.
-func (m *Main) useCertificate(c *tls.Certificate) bool {
+func (m *Main) useCertificate(l *listenerTLS, c *tls.Certificate) bool {
 	if c != nil {
-		m.live.certificate.Store(c)
-		m.log.Info("the certificate for clients was read again", "expires", c.Leaf.NotAfter)
+		l.current.Store(c)
+		purpose := "clients"
+		if l == &m.live.admin {
+			purpose = "the admin listener"
+		}
+		m.log.Info("the certificate for "+purpose+" was read again", "expires", c.Leaf.NotAfter)
 	}
 	return c != nil
 }

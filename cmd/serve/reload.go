@@ -45,13 +45,11 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 	if err := next.Verify(ctx); err != nil {
 		return r, err
 	}
-	certFile, keyFile := l.certFile, l.keyFile
-	if l.keepsTLS(next) {
-		certFile, keyFile = next.TLSCert, next.TLSKey
-	}
-	certificate, errCert := renewed(l.certificate.Load(), certFile, keyFile)
+	publicFiles, adminFiles := l.public.filesAfter(publicPair(next)), l.admin.filesAfter(adminPair(next))
+	public, errPublic := publicFiles.renewed(l.public.current.Load())
+	admin, errAdmin := adminFiles.renewed(l.admin.current.Load())
 	tokens, errTokens := ReadAdminTokens(next.AdminTokenFile)
-	if err := errors.Join(errCert, errTokens); err != nil {
+	if err := errors.Join(errPublic, errAdmin, errTokens); err != nil {
 		return r, next.settings.Locate(err)
 	}
 	if err := m.reloadIssuers(ctx, next); err != nil { // the last step that can fail, and the first that changes anything
@@ -59,13 +57,15 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 	}
 	_ = m.log.set(next.LogFlags) // Verify has checked these flags
 	m.node.Reconfigure(next.limits(), withOrigin(next.Origin, m.page))
-	l.certFile, l.keyFile, l.tokenFile = certFile, keyFile, next.AdminTokenFile
+	l.public.files, l.admin.files, l.tokenFile = publicFiles, adminFiles, next.AdminTokenFile
 	m.warn(next.Warnings())
 	if !m.dev && len(next.Issuer) > 0 {
 		m.userIDs.use(next.schemes())
 		m.userIDs.save()
 	}
-	return m.record(next, map[string]bool{"tls-cert": m.useCertificate(certificate), "admin-token-file": m.useAdminTokens(tokens)}), nil
+	return m.record(next, map[string]bool{
+		"tls-cert": m.useCertificate(&l.public, public), "admin-tls-cert": m.useCertificate(&l.admin, admin), "admin-token-file": m.useAdminTokens(tokens),
+	}), nil
 }
 
 func (m *Main) reloadIssuers(ctx context.Context, next *Flags) error {
@@ -105,11 +105,11 @@ func (m *Main) reloadable(s settings.Setting, next *Flags) bool {
 	case s.Group == tokensGroup:
 		return !m.dev && len(next.Issuer) > 0
 	case s.Name == "tls-cert" || s.Name == "tls-key":
-		return m.live.keepsTLS(next)
+		return m.live.public.staysOn(publicPair(next))
+	case s.Name == "admin-tls-cert" || s.Name == "admin-tls-key":
+		return m.live.admin.staysOn(adminPair(next))
 	}
 	return slices.Contains([]string{
 		"log-level", "log-requests", "max-sockets", "max-sockets-per-address", "max-handshakes", "origin", "admin-token-file", "accept-user-ids",
 	}, s.Name)
 }
-
-func (l *live) keepsTLS(next *Flags) bool { return l.certFile != "" && next.TLSCert != "" }

@@ -13,7 +13,7 @@ import (
 const prefix = "ROLLCALL_"
 
 // ofCommands lists the variables that other commands read, which are not misspelled settings.
-var ofCommands = []string{"ROLLCALL_ADMIN", "ROLLCALL_ADMIN_TOKEN", "ROLLCALL_NODE", "ROLLCALL_TOKEN"}
+var ofCommands = []string{"ROLLCALL_ADMIN", "ROLLCALL_ADMIN_CA_FILE", "ROLLCALL_ADMIN_TOKEN", "ROLLCALL_NODE", "ROLLCALL_TOKEN"}
 
 func variable(flag string) string {
 	return prefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))

@@ -1,8 +1,9 @@
 package admin
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
+	"context"
+	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -12,13 +13,10 @@ import (
 
 	"rollcall/cluster/ratelog"
 	"rollcall/gateway/front"
+	"rollcall/internal/admin/roles"
 	"rollcall/internal/admin/sender"
 	"rollcall/messages"
 )
-
-// tokenFree lists the routes that need no admin token. They either expose no personal data and change nothing or, like
-// the policy routes, require a tenant administrator's token. Every other route needs the admin token.
-var tokenFree = []string{"GET /metrics", "/livez", "/readyz", "GET /v1/time", "GET /admin/v1/cluster", "/admin/v1/tenants/"}
 
 // openUntilConfigured lists the routes that earlier releases serve without a token. Existing backup and upgrade scripts
 // depend on them, so they stay open on a node that has no admin tokens.
@@ -37,7 +35,19 @@ var (
 	errAdminHost     = messages.ErrForbidden.With("the Host header is not a name of this machine: use 127.0.0.1 or localhost, or send the admin token")
 )
 
-// guarded wraps mux with the admin listener's access check.
+// visit is the state of one admitted request to the admin listener. It is kept in the request's context.
+type visit struct {
+	caller  roles.Caller
+	audited bool // the handler has written an audit line
+}
+
+type visitKey struct{}
+
+// polledRoute is requested every few seconds by whoever watches the load, so its requests are left out of the audit log.
+const polledRoute = "GET /admin/v1/top"
+
+// guarded wraps mux with the admin listener's access check. A request that needs more than the role read always leaves
+// a line in the audit log, even if its handler writes none.
 func (a *API) guarded(mux *http.ServeMux) http.Handler {
 	refusals := ratelog.New(a.log, a.now)
 	machine, _ := os.Hostname() // on error, the machine's name is not accepted as a Host
@@ -47,56 +57,89 @@ func (a *API) guarded(mux *http.ServeMux) http.Handler {
 			tokens = a.config.Tokens()
 		}
 		_, route := mux.Handler(r)
-		if err := admitOperator(r, route, tokens, machine); err != nil {
+		caller, err := admitOperator(r, route, tokens, machine)
+		if err != nil {
 			host, _, _ := net.SplitHostPort(r.RemoteAddr)
 			refusals.Warn(host, "a request to the admin listener was refused", "route", route, "reason", err)
 			front.WriteError(w, err)
 			return
 		}
+		if caller == (roles.Caller{}) {
+			front.Route(mux, w, r)
+			return
+		}
+		r.Pattern = route // the metrics read the pattern from this request, but the mux sets it only on the copy
+		v := &visit{caller: caller}
+		r = r.WithContext(context.WithValue(r.Context(), visitKey{}, v))
+		defer func() { // deferred, because a handler aborts a failed stream with a panic
+			if !v.audited && route != polledRoute && roles.Needed(route, r.URL.RawQuery) != roles.Read {
+				audit(a.log, r, "request", "route", route, "remote", r.RemoteAddr)
+			}
+		}()
 		front.Route(mux, w, r)
 	})
 }
 
-// admitOperator returns an error if the caller may not use the route. A request that matches no route is admitted, so
-// that it gets its 404 or 405. machine is the local host name.
-func admitOperator(r *http.Request, route string, tokens []string, machine string) error {
-	switch {
-	case sender.Webhook(r):
-		return errAdminWebhook
-	case route == "", slices.Contains(tokenFree, route):
-		return nil
-	case sender.CrossSite(r): // refused even with a valid token, because a proxy may have added it
-		return errAdminPage
+// audit writes a line to the audit log. For an operator's request it adds the name and the role of the admin token.
+func audit(log *slog.Logger, r *http.Request, what string, attributes ...any) {
+	if v, ok := r.Context().Value(visitKey{}).(*visit); ok {
+		v.audited = true
+		attributes = append(attributes, "token", v.caller.Name, "role", string(v.caller.Role))
 	}
-	errToken := checkAdminToken(r, tokens)
-	switch local := overLoopback(r); {
-	case errToken == nil:
-		return nil
-	case sender.Browser(r) && !sender.Navigation(r):
-		return errAdminBrowser
-	case local && sender.ForeignHost(r, machine):
-		return errAdminHost
-	case local, len(tokens) == 0 && slices.Contains(openUntilConfigured, route):
-		return nil
-	}
-	return errToken
+	log.Info("audit: "+what, attributes...)
 }
 
-func checkAdminToken(r *http.Request, tokens []string) error {
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+// whoami serves GET /admin/v1/whoami.
+func whoami(w http.ResponseWriter, r *http.Request) {
+	front.WriteJSON(w, http.StatusOK, r.Context().Value(visitKey{}).(*visit).caller)
+}
+
+// admitOperator returns the caller, or an error if the caller may not use the route. It returns the zero Caller for a
+// route that needs no admin token, and for a request that matches no route, so that it gets its 404 or 405. machine is
+// the local host name.
+func admitOperator(r *http.Request, route string, tokens []string, machine string) (roles.Caller, error) {
+	needed := roles.Needed(route, r.URL.RawQuery)
 	switch {
-	case len(tokens) == 0:
-		return errNoAdminTokens
-	case !strings.EqualFold(scheme, "Bearer"):
-		return errAdminMissing
+	case sender.Webhook(r):
+		return roles.Caller{}, errAdminWebhook
+	case route == "", needed == roles.Anyone:
+		return roles.Caller{}, nil
+	case sender.CrossSite(r): // refused even with a valid token, because a proxy may have added it
+		return roles.Caller{}, errAdminPage
 	}
-	sent := sha256.Sum256([]byte(strings.TrimSpace(token))) // comparing hashes keeps the timing from revealing a token's length
-	for _, t := range tokens {
-		if known := sha256.Sum256([]byte(t)); subtle.ConstantTimeCompare(sent[:], known[:]) == 1 {
-			return nil
+	caller, err := identify(r, route, tokens, machine)
+	if err == nil && !caller.Role.Includes(needed) {
+		err = messages.ErrForbidden.With(fmt.Sprintf("the admin token %q has the role %s, and this request needs the role %s", caller.Name, caller.Role, needed))
+	}
+	return caller, err
+}
+
+// identify returns the caller of a route that needs an admin token. A token that was sent decides even on loopback.
+// Otherwise a help desk that comes through a tunnel would gain full rights when its token is removed.
+func identify(r *http.Request, route string, tokens []string, machine string) (roles.Caller, error) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	bearer := strings.EqualFold(scheme, "Bearer")
+	if token = strings.TrimSpace(token); bearer && token != "" && len(tokens) > 0 {
+		if caller, ok := roles.Find(tokens, token); ok {
+			return caller, nil
 		}
+		return roles.Caller{}, errAdminInvalid
 	}
-	return errAdminInvalid
+	switch local := overLoopback(r); {
+	case sender.Browser(r) && !sender.Navigation(r):
+		return roles.Caller{}, errAdminBrowser
+	case local && sender.ForeignHost(r, machine):
+		return roles.Caller{}, errAdminHost
+	case local:
+		return roles.Caller{Name: roles.Loopback, Role: roles.Full}, nil
+	case len(tokens) == 0 && slices.Contains(openUntilConfigured, route):
+		return roles.Caller{Name: roles.Anonymous, Role: roles.Full}, nil
+	case len(tokens) == 0:
+		return roles.Caller{}, errNoAdminTokens
+	case bearer:
+		return roles.Caller{}, errAdminInvalid
+	}
+	return roles.Caller{}, errAdminMissing
 }
 
 // overLoopback reports whether the request comes directly from this machine. It returns false for requests that a local

@@ -18,23 +18,25 @@ func TestWhoMayUseTheAdminListener(t *testing.T) {
 		tokens                []string
 		want                  error
 	}{
-		"a scraper":                    {"GET /metrics", far, far, "", both, nil},
-		"loopback":                     {backup, near, near, "", both, nil},
-		"loopback of IPv6":             {reload, "::1", "::1", "", nil, nil},
-		"a sidecar":                    {backup, "127.0.0.6", far, "", both, errAdminMissing},
-		"no token":                     {backup, far, far, "", both, errAdminMissing},
-		"an empty token":               {backup, far, far, "Bearer ", both, errAdminInvalid},
-		"half a token":                 {backup, far, far, "Bearer fir", both, errAdminInvalid},
-		"the second token":             {backup, far, far, "bearer second", both, nil},
-		"as before, without tokens":    {backup, far, far, "", nil, nil},
-		"a new route, without tokens":  {reload, far, far, "Bearer ", nil, errNoAdminTokens},
-		"a route that nobody has seen": {"GET /next", far, far, "", both, errAdminMissing},
+		"a scraper":                       {"GET /metrics", far, far, "", both, nil},
+		"loopback":                        {backup, near, near, "", both, nil},
+		"loopback of IPv6":                {reload, "::1", "::1", "", nil, nil},
+		"a wrong token on loopback":       {backup, near, near, "Bearer third", both, errAdminInvalid},
+		"a token that no file decides on": {backup, near, near, "Bearer third", nil, nil},
+		"a sidecar":                       {backup, "127.0.0.6", far, "", both, errAdminMissing},
+		"no token":                        {backup, far, far, "", both, errAdminMissing},
+		"an empty token":                  {backup, far, far, "Bearer ", both, errAdminInvalid},
+		"half a token":                    {backup, far, far, "Bearer fir", both, errAdminInvalid},
+		"the second token":                {backup, far, far, "bearer second", both, nil},
+		"as before, without tokens":       {backup, far, far, "", nil, nil},
+		"a new route, without tokens":     {reload, far, far, "Bearer ", nil, errNoAdminTokens},
+		"a route that nobody has seen":    {"GET /next", far, far, "", both, errAdminMissing},
 	} {
 		ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(c.to)})
 		r := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://n1:8081/", nil)
 		r.RemoteAddr = net.JoinHostPort(c.from, "1")
 		r.Header.Set("Authorization", c.sent)
-		if err := admitOperator(r, c.route, c.tokens, "n1"); !errors.Is(err, c.want) {
+		if _, err := admitOperator(r, c.route, c.tokens, "n1"); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
@@ -55,7 +57,8 @@ func (c adminCaller) admit(t *testing.T, route, token string, tokens []string) e
 		r.Header[name] = values
 	}
 	r.Header.Set("Authorization", "Bearer "+token)
-	return admitOperator(r, route, tokens, "n1")
+	_, err := admitOperator(r, route, tokens, "n1")
+	return err
 }
 
 // guardedRoutes has one route that no list names, which stands for all others.
@@ -94,7 +97,7 @@ func TestWebPagesCannotUseTheAdminListener(t *testing.T) {
 				t.Errorf("%s, %s with the token: %v", name, route, err)
 			}
 		}
-		for _, route := range tokenFree { // some uptime monitors send a browser's headers
+		for _, route := range []string{"GET /metrics", "/livez", "/readyz", "GET /admin/v1/cluster"} { // some uptime monitors send a browser's headers
 			if err := c.admit(t, route, "", []string{"token"}); err != nil {
 				t.Errorf("%s, %s: %v", name, route, err)
 			}

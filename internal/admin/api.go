@@ -49,7 +49,7 @@ type Config struct {
 	Demo    bool         // the development issuer's users can sign in
 	Ready   func() error // returns the reason why the node should get no traffic, or nil
 
-	Tokens    func() []string                             // returns the valid admin tokens; may be nil
+	Tokens    func() []string                             // returns the lines of the admin token file; may be nil
 	Settings  func() []SettingReport                      // if nil, GET /admin/v1/config answers 404
 	Reload    func(context.Context) (ReloadReport, error) // if nil, POST /admin/v1/reload answers 404
 	RecentLog func() []json.RawMessage                    // returns the log lines for a diagnosis; may be nil
@@ -109,6 +109,7 @@ func (a *API) Handler() http.Handler {
 	mux.Handle("/admin/v1/tenants/", a.policies)
 	mux.HandleFunc("GET /v1/time", a.front.ServeTime)
 	mux.HandleFunc("GET /admin/v1/cluster", accepts(a.cluster, "of", "tenant"))
+	mux.HandleFunc("GET /admin/v1/whoami", accepts(whoami))
 	mux.HandleFunc("GET /admin/v1/health", accepts(a.health.serve))
 	mux.HandleFunc("GET /admin/v1/explain", accepts(a.explainForOperator, "user", "tenant", "viewer", "at", "if...", "tz", "offsets"))
 	mux.HandleFunc("POST /admin/v1/erase", accepts(a.eraseForOperator, "user", "tenant"))

@@ -121,7 +121,7 @@ func (a *API) explainForOperator(w http.ResponseWriter, r *http.Request) {
 
 // auditUser writes an audit log line for a request about user u, whether or not it was refused.
 func (a *API) auditUser(w http.ResponseWriter, r *http.Request, what, by string, u presence.UserID, err error) {
-	a.log.Info("audit: "+what, "user", u.String(), "by", by, "remote", r.RemoteAddr, "outcome", outcomeOf(err), "id", w.Header().Get("request-id"))
+	audit(a.log, r, what, "user", u.String(), "by", by, "remote", r.RemoteAddr, "outcome", outcomeOf(err), "id", w.Header().Get("request-id"))
 }
 
 // outcomeOf returns the outcome of a request for the audit log: "ok" or an error code.

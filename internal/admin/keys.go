@@ -157,7 +157,7 @@ func (a *API) spreadKey(q *query, key *messages.APIKey, what string) *KeyChangeR
 	for _, from := range answers {
 		report.Closed += from.Answer
 	}
-	a.log.Info("audit: "+what, "key", key.Id, "name", key.Name, "tenant", report.Key.Tenant, "scopes", key.Scopes,
+	audit(a.log, q.request, what, "key", key.Id, "name", key.Name, "tenant", report.Key.Tenant, "scopes", key.Scopes,
 		"by", q.request.RemoteAddr, "nodes", report.Nodes, "missing", len(missing))
 	return report
 }

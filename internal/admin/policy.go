@@ -169,7 +169,7 @@ func (a *policies) serve(w http.ResponseWriter, r *http.Request) (none presence.
 	if p, err = a.set(r, p); err != nil {
 		return none, err
 	}
-	a.front.Log.Info("audit: policy set", "tenant", tenant.String(), "by", id.App, "version", p.Version.String(),
+	audit(a.front.Log, r, "policy set", "tenant", tenant.String(), "by", id.App, "version", p.Version.String(),
 		"id", w.Header().Get("request-id"))
 	return p, nil
 }

@@ -127,7 +127,7 @@ func (q *query) check(required ...string) error {
 
 // audit writes an audit log line with the request's query and the caller's address.
 func (q *query) audit(what string, more ...any) {
-	q.api.log.Info("audit: "+what, append([]any{"query", q.values.Encode(), "by", q.request.RemoteAddr}, more...)...)
+	audit(q.api.log, q.request, what, append([]any{"query", q.values.Encode(), "by", q.request.RemoteAddr}, more...)...)
 }
 
 func (q *query) text(name string) string {

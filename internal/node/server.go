@@ -16,6 +16,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/wsconn"
 	"rollcall/internal/admin"
+	"rollcall/internal/node/sharedport"
 	"rollcall/panics"
 )
 
@@ -25,10 +26,12 @@ type ServerConfig struct {
 	Admin  net.Listener // serves metrics, pprof and the admin API; may be nil
 	TLS    *tls.Config  // applies to the public listener; nil for plain HTTP
 
+	AdminTLS *tls.Config // applies to Admin, where callers on loopback may still use plain HTTP; may be nil
+
 	Proxies       front.Proxies // trusted reverse proxies in front of the public listener
 	ProxyProtocol bool          // connections from Proxies may begin with a PROXY protocol header
 
-	AdminTokens func() []string                                   // returns the tokens that admit a non-loopback caller to Admin; may be nil
+	AdminTokens func() []string                                   // returns the tokens for Admin, each as "TOKEN" or "NAME ROLE TOKEN"; may be nil
 	Settings    func() []admin.SettingReport                      // returns the settings for GET /admin/v1/config; may be nil
 	Reload      func(context.Context) (admin.ReloadReport, error) // reloads the settings for POST /admin/v1/reload; may be nil
 	RecentLog   func() []json.RawMessage                          // returns the log lines to include in a diagnosis; may be nil
@@ -107,7 +110,11 @@ func (s *server) start() error {
 	}
 	s.serve(s.public, public)
 	if s.config.Admin != nil {
-		s.serve(s.admin, accepting{s.config.Admin, s.front})
+		operators := net.Listener(accepting{s.config.Admin, s.front})
+		if s.config.AdminTLS != nil {
+			operators = sharedport.Listener(operators, s.config.AdminTLS)
+		}
+		s.serve(s.admin, operators)
 	}
 	return nil
 }

@@ -20,6 +20,9 @@ config:
 clusterSecret: rollcall
 # Secret of type kubernetes.io/tls. Without it, nodes serve plain HTTP, for use behind an ingress.
 tlsSecret: ""
+# TLS for the admin port. The secret has tls.crt, tls.key and the authority in ca.crt, as cert-manager writes them.
+# The certificate must name NAME-nodes and *.NAME-nodes, where NAME is the StatefulSet's name.
+adminTLSSecret: ""
 # Secret whose key client-secret holds the secret of the page's client. The page itself is turned on in config:
 # page: true and page-client-id.
 pageSecret: ""

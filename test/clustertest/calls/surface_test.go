@@ -52,6 +52,7 @@ var unsent = map[string]string{
 	"warnings":                      "the same",
 	"expirationDutaion":             "one library's name for expirationDuration, which is sent",
 
+	"GET /admin/v1/whoami":              "for operators",
 	"GET /admin/v1/health":              "for operators",
 	"GET /admin/v1/top":                 "for operators",
 	"GET /admin/v1/diagnose":            "for operators",

@@ -246,7 +246,7 @@ func TestRefusalsOutsideTheRoutesAreAsDescribed(t *testing.T) {
 func operatorRoutes(c *client) {
 	for _, request := range []string{
 		"GET /metrics", "GET /admin/v1/config", "POST /admin/v1/reload", "GET /admin/v1/explain?user=alice&viewer=bob",
-		"GET /admin/v1/health", "GET /admin/v1/top", "GET /admin/v1/top?by=bytes&minutes=1&limit=2", "GET /admin/v1/diagnose?seconds=0",
+		"GET /admin/v1/whoami", "GET /admin/v1/health", "GET /admin/v1/top", "GET /admin/v1/top?by=bytes&minutes=1&limit=2", "GET /admin/v1/diagnose?seconds=0",
 		"GET /admin/v1/delivery?user=alice", "GET /admin/v1/devices?user=bob", "GET /admin/v1/connections?kind=events",
 		"DELETE /admin/v1/connections?user=bob&reconnect=true", "PUT /admin/v1/revocations?user=carol&reason=test&issuedBefore=now",
 		"GET /admin/v1/revocations", "DELETE /admin/v1/revocations?user=carol", "POST /admin/v1/erase?user=carol",

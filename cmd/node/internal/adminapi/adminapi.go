@@ -20,9 +20,10 @@ import (
 
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/serve"
+	"rollcall/internal/admin/roles"
 )
 
-// Client calls a node's admin API. Commands embed it to get the flags --admin and --admin-token-file.
+// Client calls a node's admin API. Commands embed it to get the flags --admin, --admin-token-file and --admin-ca-file.
 type Client struct {
 	Admin      string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of the node's admin API (--admin-listen)."`
 	Credential `embed:""`
@@ -55,6 +56,9 @@ var ErrNoRoute = errors.New("is it a node's --admin-listen, not its public addre
 
 // StatusError converts an unsuccessful response from the server admin to an error that is safe to print.
 func StatusError(admin, path string, status int, body []byte) error {
+	if err := SchemeError(admin, status, body); err != nil {
+		return err
+	}
 	var answer struct {
 		Error struct{ Code, Message string }
 	}
@@ -68,12 +72,14 @@ func StatusError(admin, path string, status int, body []byte) error {
 // Credential locates the admin token. No flag takes the token itself, because other users can read command lines.
 type Credential struct {
 	AdminTokenFile string `env:"ROLLCALL_ADMIN_TOKEN_FILE" placeholder:"FILE" help:"File whose first token is sent to the admin API. Default: the token in ROLLCALL_ADMIN_TOKEN, if any."`
+	Trust          `embed:""`
 }
 
 func (a Credential) token() (string, error) {
 	tokens, err := serve.ReadAdminTokens(a.AdminTokenFile)
 	if len(tokens) > 0 {
-		return tokens[0], nil
+		first, err := roles.Parse(tokens[0])
+		return first.Secret, err
 	}
 	return strings.TrimSpace(os.Getenv("ROLLCALL_ADMIN_TOKEN")), err
 }
@@ -98,13 +104,17 @@ func (o *Client) Open(ctx context.Context, method, path string, body io.Reader) 
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
+	client, err := o.HTTP()
+	if err != nil {
+		return nil, err
+	}
 	var sent atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
-	res, err := http.DefaultClient.Do(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
+	res, err := client.Do(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
 	if err != nil && sent.Load() && method != http.MethodGet {
 		return nil, fmt.Errorf("%w: the request was sent to %s, but no answer came (%w)", ErrOutcomeUnknown, o.Admin, err)
 	} else if err != nil {
-		return nil, fmt.Errorf("no node answers at %s; give the address of its --admin-listen (%w)", o.Admin, err)
+		return nil, ConnectError(o.Admin, err)
 	}
 	if res.StatusCode == http.StatusOK {
 		return res.Body, nil

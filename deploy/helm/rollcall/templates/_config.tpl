@@ -12,7 +12,7 @@
   "drain-delay" (printf "%ds" (int .Values.drain.delaySeconds))
   "drain-timeout" (printf "%ds" (int .Values.drain.timeoutSeconds))
 }}
-{{- $reserved := concat (keys $own) (list "data" "name" "expect-file" "gossip-listen" "peer-listen" "tls-cert" "tls-key" "page-client-secret-file") }}
+{{- $reserved := concat (keys $own) (list "data" "name" "expect-file" "gossip-listen" "peer-listen" "tls-cert" "tls-key" "admin-tls-cert" "admin-tls-key" "page-client-secret-file") }}
 {{- if .Values.zoneAware }}{{ $reserved = append $reserved "zone" }}{{ end }}
 {{- $numbers := list "ack" "expect" "max-handshakes" "max-sockets" "max-sockets-per-address" "min-copies" "trace-ratio" }}
 {{- $switches := list "dev" "fsync" "ldap-starttls" "log-requests" "page" "proxy-protocol" "reset-data" }}
@@ -32,6 +32,9 @@
 {{- end }}
 {{- if .Values.tlsSecret }}
   {{- $own = merge $own (dict "tls-cert" "/etc/rollcall/tls/tls.crt" "tls-key" "/etc/rollcall/tls/tls.key") }}
+{{- end }}
+{{- if .Values.adminTLSSecret }}
+  {{- $own = merge $own (dict "admin-tls-cert" "/etc/rollcall/admin-tls/tls.crt" "admin-tls-key" "/etc/rollcall/admin-tls/tls.key") }}
 {{- end }}
 {{- if .Values.pageSecret }}
   {{- $own = set $own "page-client-secret-file" "/etc/rollcall/page/client-secret" }}

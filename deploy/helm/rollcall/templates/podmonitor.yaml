@@ -11,6 +11,12 @@ spec:
     matchLabels: {{- include "rollcall.selector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: admin
+      {{- with .Values.adminTLSSecret }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "rollcall.name" $ }}-nodes # Prometheus connects to a pod's address, which the certificate does not name
+        ca: {secret: {name: {{ quote . }}, key: ca.crt}}
+      {{- end }}
       relabelings: # alerts then name the pod, not its address
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 {{- end }}

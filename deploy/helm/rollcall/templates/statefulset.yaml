@@ -74,6 +74,9 @@ spec:
             {{- end }}
             # For commands that contact the other pods, such as backup.
             - {name: ROLLCALL_ADMIN_TOKEN_FILE, value: /etc/rollcall/secrets/admin-token}
+            {{- if .Values.adminTLSSecret }}
+            - {name: ROLLCALL_ADMIN_CA_FILE, value: /etc/rollcall/admin-tls/ca.crt}
+            {{- end }}
             {{- if .Values.caConfigMap }}
             - {name: SSL_CERT_DIR, value: /etc/rollcall/ca}
             {{- end }}
@@ -87,17 +90,17 @@ spec:
             - {name: peer, containerPort: 7947}
           # Probes use the admin port, so client load cannot crowd them out. /livez depends only on the process itself.
           startupProbe:
-            httpGet: {path: /livez, port: admin}
+            httpGet: {path: /livez, port: admin{{ if .Values.adminTLSSecret }}, scheme: HTTPS{{ end }}}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 300
           livenessProbe:
-            httpGet: {path: /livez, port: admin}
+            httpGet: {path: /livez, port: admin{{ if .Values.adminTLSSecret }}, scheme: HTTPS{{ end }}}
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: /readyz, port: admin{{ if .Values.adminTLSSecret }}, scheme: HTTPS{{ end }}}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2
@@ -114,6 +117,9 @@ spec:
             {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /etc/rollcall/tls, readOnly: true}
             {{- end }}
+            {{- if .Values.adminTLSSecret }}
+            - {name: admin-tls, mountPath: /etc/rollcall/admin-tls, readOnly: true}
+            {{- end }}
             {{- if .Values.pageSecret }}
             - {name: page, mountPath: /etc/rollcall/page, readOnly: true}
             {{- end }}
@@ -128,6 +134,10 @@ spec:
           secret: {secretName: {{ .Values.clusterSecret | quote }}}
         {{- with .Values.tlsSecret }}
         - name: tls
+          secret: {secretName: {{ quote . }}}
+        {{- end }}
+        {{- with .Values.adminTLSSecret }}
+        - name: admin-tls
           secret: {secretName: {{ quote . }}}
         {{- end }}
         {{- with .Values.pageSecret }}

@@ -41,6 +41,21 @@ paths:
       responses:
         "200": {description: "The report, whatever its verdict.", content: {application/json: {schema: {$ref: "#/components/schemas/HealthReport"}}}}
         default: *error
+  /admin/v1/whoami:
+    get:
+      operationId: whoami
+      summary: Get the name and the role of the caller's admin token.
+      <<: *admin
+      responses:
+        "200":
+          description: The caller. A name in parentheses stands for a caller without a named token.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [name, role]
+                properties: {name: *string, role: {type: string, enum: [read, helpdesk, full]}}
+        default: *error
   /admin/v1/reload:
     post:
       operationId: reload

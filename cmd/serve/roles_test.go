@@ -1,0 +1,154 @@
+package serve
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	readToken, deskToken, fullToken = "read-0123456789abcdef", "desk-0123456789abcdef", "full-0123456789abcdef"
+
+	tokenLines = fullToken + "\ngrafana read " + readToken + "\ndana helpdesk " + deskToken + "\n"
+)
+
+// askAdmin sends a request such as "GET /metrics" to the admin listener at base, and returns the response's status and body.
+func askAdmin(t *testing.T, client *http.Client, base, request, token string) (int, string) {
+	t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	r, err := http.NewRequestWithContext(t.Context(), method, base+path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Close = true
+	r.Header.Set("Authorization", "Bearer "+token)
+	res, err := client.Do(r)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer func() { _ = res.Body.Close() }()
+	body, _ := io.ReadAll(res.Body)
+	return res.StatusCode, string(body)
+}
+
+// adminRequests returns a request for each route under /admin and /debug that the source of package admin registers.
+func adminRequests(t *testing.T) (requests []string) {
+	t.Helper()
+	files, _ := filepath.Glob("../../internal/admin/*.go")
+	pattern := regexp.MustCompile(`\.Handle(?:Func)?\("([A-Z]+ )?(/(?:admin|debug)/[^"]*)"`)
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range pattern.FindAllStringSubmatch(string(source), -1) {
+			if m[1] == "" {
+				m[1] = "GET "
+			}
+			requests = append(requests, m[1]+m[2])
+		}
+	}
+	if len(requests) < 40 {
+		t.Fatalf("only %d routes were found", len(requests))
+	}
+	return requests
+}
+
+func TestEveryAdminRouteKeepsToItsRole(t *testing.T) {
+	requests := adminRequests(t)
+	t.Chdir(t.TempDir())
+	save(t, "tokens", tokenLines)
+	m := configured(t, "admin-token-file: tokens")
+	read := []string{"GET cluster", "GET tenants/", "GET whoami", "GET health", "GET backups"}
+	desk := append([]string{
+		"GET top", "GET explain", "GET delivery", "GET devices", "GET connections", "GET revocations", "GET directory",
+		"GET directory/people", "GET connectors", "GET policy", "POST token", "DELETE connections", "PUT revocations",
+	}, read...)
+	for _, request := range requests {
+		for token, allowed := range map[string][]string{readToken: read, deskToken: desk} {
+			status, body := askAdmin(t, http.DefaultClient, m.Admin, request+"?user=alice", token)
+			refused := status == http.StatusForbidden && strings.Contains(body, "needs the role")
+			if refused == slices.Contains(allowed, strings.Replace(request, "/admin/v1/", "", 1)) {
+				t.Errorf("%s with the token %s: %d %.200s", request, token, status, body)
+			}
+		}
+	}
+	for token, want := range map[string]string{
+		readToken: `{"name":"grafana","role":"read"}`, deskToken: `{"name":"dana","role":"helpdesk"}`,
+		fullToken: `{"name":"(unnamed)","role":"full"}`, "": `{"name":"(loopback)","role":"full"}`, "removed": "token_invalid",
+	} {
+		if _, body := askAdmin(t, http.DefaultClient, m.Admin, "GET /admin/v1/whoami", token); !strings.Contains(body, want) {
+			t.Errorf("the token %q is %s, want %s", token, body, want)
+		}
+	}
+}
+
+func TestTheAuditLogNamesTheToken(t *testing.T) {
+	t.Chdir(t.TempDir())
+	save(t, "tokens", tokenLines)
+	m := configured(t, "admin-token-file: tokens")
+	for request, token := range map[string]string{
+		"GET /admin/v1/explain?user=alice": deskToken, "PUT /admin/v1/revocations?user=alice": deskToken,
+		"GET /admin/v1/backup": fullToken, "GET /admin/v1/health": readToken,
+	} {
+		if status, body := askAdmin(t, http.DefaultClient, m.Admin, request, token); status != http.StatusOK {
+			t.Fatal(request, status, body)
+		}
+	}
+	log := fmt.Sprintf("%s\n", m.log.recent.all())
+	for _, want := range []string{
+		`audit: explain[^}]*"token":"dana","role":"helpdesk"`, `audit: tokens revoked[^}]*"token":"dana","role":"helpdesk"`,
+		`audit: request[^}]*GET /admin/v1/backup[^}]*"token":"\(unnamed\)","role":"full"`,
+	} {
+		if !regexp.MustCompile(want).MatchString(log) {
+			t.Errorf("no %s in\n%s", want, log)
+		}
+	}
+	if strings.Count(log, "audit: ") != 3 || strings.Contains(log, "0123456789abcdef") {
+		t.Errorf("the log has a token or further audit lines:\n%s", log)
+	}
+}
+
+func TestATokenCannotHaveTwoRoles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	save(t, "tokens", tokenLines+"other read "+fullToken)
+	if _, err := ReadAdminTokens("tokens"); err == nil || !strings.Contains(err.Error(), "line 4 of tokens repeats") {
+		t.Error(err)
+	}
+}
+
+func TestTheAdminListenerServesARenewedCertificate(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, _, first := certificate(t, ".")
+	const file = "admin-tls-cert: cert.pem\nadmin-tls-key: key.pem"
+	m := configured(t, file)
+	serves := func(pool *x509.CertPool) bool {
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}}}
+		_, body := askAdmin(t, client, m.Admin, "GET /metrics", "")
+		return strings.Contains(body, `rollcall_certificate_expiry_timestamp_seconds{certificate="admin"}`)
+	}
+	if !serves(first) || !strings.HasPrefix(m.Admin, "https://") {
+		t.Fatal("no TLS at", m.Admin)
+	}
+	_, _, second := certificate(t, ".")
+	if m.reread(""); !serves(second) || serves(first) {
+		t.Error("the files are not read again")
+	}
+	save(t, "key.pem", "half")
+	m.reread("")
+	reloaded(t, m, file, "c:1: --admin-tls-cert and --admin-tls-key want PEM")
+	cert, key, third := certificate(t, t.TempDir())
+	reloaded(t, m, "admin-tls-cert: "+cert+"\nadmin-tls-key: "+key, "{[admin-tls-cert admin-tls-key] []}")
+	reloaded(t, m, "", "{[] [admin-tls-cert admin-tls-key]}")
+	if !serves(third) {
+		t.Error("the reload has not installed the new files")
+	}
+}

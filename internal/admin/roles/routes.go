@@ -1,0 +1,51 @@
+package roles
+
+import (
+	"net/url"
+	"strings"
+)
+
+// routes holds the role that a route needs, by the route's pattern. A route that is not listed needs Full.
+var routes = map[string]Role{
+	"GET /metrics":          Anyone,
+	"/livez":                Anyone,
+	"/readyz":               Anyone,
+	"GET /v1/time":          Anyone,
+	"GET /admin/v1/cluster": Anyone,
+	"/admin/v1/tenants/":    Anyone, // the handler requires the access token of a tenant's administrator
+
+	"GET /admin/v1/whoami":  Read,
+	"GET /admin/v1/health":  Read,
+	"GET /admin/v1/backups": Read,
+
+	"GET /admin/v1/top":              HelpDesk, // it names users and their addresses
+	"GET /admin/v1/explain":          HelpDesk,
+	"GET /admin/v1/delivery":         HelpDesk,
+	"GET /admin/v1/devices":          HelpDesk,
+	"GET /admin/v1/connections":      HelpDesk,
+	"GET /admin/v1/revocations":      HelpDesk,
+	"GET /admin/v1/directory":        HelpDesk,
+	"GET /admin/v1/directory/people": HelpDesk,
+	"GET /admin/v1/connectors":       HelpDesk,
+	"GET /admin/v1/policy":           HelpDesk,
+	"POST /admin/v1/token":           HelpDesk,
+	"DELETE /admin/v1/connections":   HelpDesk,
+	"PUT /admin/v1/revocations":      HelpDesk,
+}
+
+// Needed returns the role that a request with the given route pattern and query needs.
+//
+// A help desk may disconnect or revoke only one user. It may not replace a revocation, because that can lift most of it.
+func Needed(route, rawQuery string) Role {
+	role, listed := routes[route]
+	if !listed {
+		return Full
+	}
+	if route == "DELETE /admin/v1/connections" || route == "PUT /admin/v1/revocations" {
+		query, err := url.ParseQuery(strings.ReplaceAll(rawQuery, ";", "%3B")) // the handlers read a semicolon as text too
+		if err != nil || !query.Has("user") || query.Has("application") || query.Has("replace") {
+			return Full
+		}
+	}
+	return role
+}
