@@ -184,6 +184,9 @@ linters:
         sip:
           files: [$all, "!${base-path}/internal/connectors/sip/link/**", "!$test"]
           deny: [{pkg: github.com/emiago/sipgo}, {pkg: github.com/icholy/digest}]
+        age:
+          files: [$all, "!${base-path}/cmd/node/internal/backupfile/**", "!$test"]
+          deny: [{pkg: filippo.io/age}]
         jose:
           files: [$all, "!${base-path}/gateway/auth/**", "!$test"]
           deny: [{pkg: github.com/go-jose}]

@@ -168,4 +168,10 @@ func TestChartOnAPIServer(t *testing.T) {
 		t.Errorf("scaling has started a rolling update from %s to %s", revision, now)
 	}
 	has(t, k.call("GET", "/api/v1/namespaces/company/configmaps/rollcall", "").text("data.expect"), "1")
+
+	t.Log("a restore stops all nodes and the scheduled backups")
+	run(t, append(helm, "--set", "backup.enabled=true,restore.from=/backups,restore.identitySecret=age")...)
+	has(t, k.call("GET", set, "").text("spec.replicas"), "0")
+	has(t, k.call("GET", "/apis/batch/v1/namespaces/company/cronjobs/rollcall-backup", "").text("spec.suspend"), "true")
+	has(t, k.call("GET", "/apis/batch/v1/namespaces/company/jobs/rollcall-restore", "").text("spec.template.spec.volumes"), "data-rollcall-0", "rollcall-backups")
 }

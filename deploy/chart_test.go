@@ -87,7 +87,7 @@ func TestChartGivesThePageItsSecret(t *testing.T) {
 
 func TestChartEncryptsTheAdminPort(t *testing.T) {
 	begin(t)
-	objects := render(t, "adminTLSSecret=operators,podMonitor.enabled=true")
+	objects := render(t, "adminTLSSecret=operators,podMonitor.enabled=true,backup.enabled=true")
 	pod := objects["StatefulSet/rollcall"].at("spec.template.spec")
 	node := pod.at("containers").named("rollcall")
 	has(t, pod.at("volumes").named("admin-tls").text("secret.secretName"), "operators")
@@ -99,6 +99,8 @@ func TestChartEncryptsTheAdminPort(t *testing.T) {
 		has(t, node.text(probe+".httpGet.scheme"), "HTTPS")
 	}
 	has(t, objects["PodMonitor/rollcall"].text("spec.podMetricsEndpoints"), "scheme:https", "serverName:rollcall-nodes", "name:operators")
+	has(t, objects["CronJob/rollcall-backup"].text("spec.jobTemplate.spec.template.spec"),
+		"https://rollcall-admin:8081", "value:"+folder+"/ca.crt", "mountPath:"+folder, "secretName:operators")
 }
 
 func TestChartRunsConnectors(t *testing.T) {

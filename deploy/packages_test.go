@@ -65,12 +65,13 @@ func TestPackagesAreInstalledUpgradedAndRemoved(t *testing.T) {
 			shell(t, tt.install, root, built(t, tt.file))
 			has(t, run(t, "chroot", root, "stat", "-c", "%U %a", "/var/lib/rollcall"), "rollcall 700")
 			unit := root + "/usr/lib/systemd/system/rollcall.service"
-			for _, unit := range []string{unit, root + "/usr/lib/systemd/system/rollcall-connectors.service"} {
+			for _, unit := range []string{unit, root + "/usr/lib/systemd/system/rollcall-connectors.service", root + "/usr/lib/systemd/system/rollcall-backup.service"} {
 				if said := shell(t, `systemd-analyze verify --root=$1 --man=no --recursive-errors=no $2 2>&1`, root, unit); strings.Contains(said, "rollcall") {
 					t.Error(said)
 				}
 				run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=20", unit)
 			}
+			run(t, "systemd-analyze", "verify", "--root="+root, "--man=no", "--recursive-errors=no", root+"/usr/lib/systemd/system/rollcall-backup.timer")
 			fails(t, "lists no connector", "chroot", root, "rollcall", "connectors")
 
 			// As it comes it must not be a node for development, which gives tokens to everybody.

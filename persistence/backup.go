@@ -3,6 +3,7 @@ package persistence
 import (
 	"context"
 	"io"
+	"os"
 
 	"rollcall/messages"
 	"rollcall/persistence/internal/backup"
@@ -22,6 +23,8 @@ type (
 	CheckConfig = backup.CheckConfig
 	// CheckReport counts the contents of a store and lists the inconsistencies found.
 	CheckReport = backup.CheckReport
+	// RestoreAmendments are changes from after a backup that a restore applies to it.
+	RestoreAmendments = backup.Amendments
 	// RestoreProgress is the progress of a restore.
 	RestoreProgress = backup.RestoreProgress
 	// RestoreReport describes a restored store.
@@ -64,6 +67,13 @@ type RestoreConfig struct {
 	Progress func(RestoreProgress)
 	// Row, if not nil, is called from one goroutine with every row in the backups, including outdated copies.
 	Row func(*messages.Row)
+	// OpenFile returns the backup with one of the names in Files. It is called several times for each name. The default
+	// is os.Open.
+	OpenFile func(name string) (io.ReadCloser, error)
+	// Amend is applied to the content of the backups.
+	Amend RestoreAmendments
+	// Replace allows Dir to hold a store, which is moved to a directory next to Dir once the new store is complete.
+	Replace bool
 }
 
 // Restore creates a store with a new identity from backups, merging all copies of each user. It returns when the store
@@ -72,8 +82,12 @@ func Restore(ctx context.Context, c RestoreConfig) (report RestoreReport, err er
 	cfg := c.Store
 	cfg.NoSync, cfg.Fatal = true, func(error) {} // the restore syncs all files at its end, and its writes return errors
 	cfg.defaults()
+	if c.OpenFile == nil {
+		c.OpenFile = func(name string) (io.ReadCloser, error) { return os.Open(name) }
+	}
 	return backup.Restore(ctx, backup.Plan{
 		Dir: c.Dir, Files: c.Files, Cluster: c.Cluster, Progress: c.Progress, Row: c.Row, Now: cfg.Now,
+		OpenFile: c.OpenFile, Amend: c.Amend, Replace: c.Replace,
 		Open: func(dir string) (backup.Target, error) {
 			cfg.Dir = dir
 			return Open(cfg)

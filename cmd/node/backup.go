@@ -8,9 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,30 +17,72 @@ import (
 
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/backupcmd"
+	"rollcall/cmd/node/internal/backupfile"
 	"rollcall/cmd/node/internal/rowcount"
 	"rollcall/cmd/serve"
 	"rollcall/gateway"
+	"rollcall/internal/admin"
 	"rollcall/messages"
 	"rollcall/persistence"
 )
 
 // Backup holds the flags of the backup command.
 type Backup struct {
-	Admin   []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's admin API (--admin-listen). Repeat it for every node of a cluster: the file then holds one part per node."`
-	All     bool     `help:"Fail unless every live member that keeps users is among --admin."`
-	Data    string   `placeholder:"DIR" help:"Data directory of a stopped node, instead of --admin."`
-	Cluster string   `help:"With --data: name of the cluster, to be noted in the backup."`
-	Output  string   `short:"o" required:"" placeholder:"FILE" help:"File to write, which must not exist; - is the standard output."`
+	Action string   `arg:"" optional:"" name:"verify" help:"With this word: check the backups that follow, without restoring them."`
+	Files  []string `arg:"" optional:"" name:"file" help:"With verify: a backup, a directory of --dir for its newest complete one, or - for the standard input."`
+
+	Admin     []string `default:"http://127.0.0.1:8081" env:"ROLLCALL_ADMIN" help:"URL of a running node's admin API (--admin-listen). If it is repeated, the file holds one part per node."`
+	All       bool     `help:"Back up every live member that keeps users. Those that are not among --admin send their parts through the first."`
+	Data      string   `placeholder:"DIR" help:"Data directory of a stopped node, instead of --admin."`
+	Cluster   string   `help:"With --data: name of the cluster, to be noted in the backup. With verify: the name that it must have."`
+	Output    string   `short:"o" xor:"target" placeholder:"FILE" help:"File to write, which must not exist; - is the standard output."`
+	Dir       string   `xor:"target" placeholder:"DIR" help:"Directory in which to write a backup of all members under a dated name, and from which to remove old ones."`
+	Keep      int      `default:"14" help:"With --dir: number of complete backups to keep."`
+	Recipient []string `sep:"none" placeholder:"KEY" help:"Encrypt the backup with age for this public key (age1...). Repeat it for several keys."`
+	Identity  string   `placeholder:"FILE" help:"With verify: file with the secret key of an encrypted backup."`
 
 	adminapi.Credential `embed:""`
 }
 
-// Run writes the backup and reports progress on standard error.
+// check returns an error if the arguments and flags do not fit together.
+func (b *Backup) check() error {
+	switch writes := b.Output != "" || b.Dir != ""; {
+	case b.Action != "" && b.Action != "verify":
+		return fmt.Errorf("unexpected argument %q: write a backup with -o FILE, or check one with backup verify FILE", b.Action)
+	case b.Action != "" && (writes || b.All || b.Data != "" || len(b.Recipient) > 0):
+		return errors.New("backup verify writes nothing: leave out --output, --dir, --all, --data and --recipient")
+	case b.Action != "" && len(b.Files) == 0:
+		return errors.New("backup verify needs a file, a directory of backups, or - for the standard input")
+	case b.Action != "":
+		return nil
+	case !writes:
+		return errors.New("missing flags: --output=FILE or --dir=DIR")
+	case b.Identity != "":
+		return errors.New("--identity is for backup verify: encrypt with --recipient and the public key")
+	case b.Data != "" && b.All:
+		return errors.New("--all is for running nodes: give their --admin, or leave it out")
+	case b.Data != "" && b.Dir != "":
+		return errors.New("--dir is for running nodes: name a file for the backup of --data with -o")
+	case b.Dir != "" && b.Keep < 1:
+		return errors.New("--keep must be at least 1")
+	}
+	return nil
+}
+
+// Run writes the backup and reports progress on standard error, or verifies backups.
 func (b *Backup) Run(ctx context.Context) error { return b.run(ctx, os.Stdout, os.Stderr) }
 
 func (b *Backup) run(ctx context.Context, stdout, stderr io.Writer) error {
-	if b.Data != "" && b.All {
-		return errors.New("--all is for running nodes: give their --admin, or leave it out")
+	if err := b.check(); err != nil {
+		return err
+	}
+	if b.Action != "" {
+		identities, err := backupfile.ReadIdentities(b.Identity)
+		if err != nil {
+			return err
+		}
+		return backupcmd.Verify(ctx, &backupfile.Inputs{Identities: identities, Stdin: os.Stdin}, b.Files, b.Cluster, stdout)
 	}
 	if b.Data == "" && b.Cluster != "" {
 		display.UnusedFlag(stderr, "--cluster", "without --data: running nodes know the name of their cluster")
@@ -49,74 +90,68 @@ func (b *Backup) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if f, ok := stdout.(*os.File); ok && b.Output == "-" && display.IsTerminal(f) {
 		return errors.New("a backup is not written to a terminal: redirect the output, or name a file with -o")
 	}
-	out, err := b.create(stdout)
+	to, err := backupfile.ParseRecipients(b.Recipient)
 	if err != nil {
 		return err
 	}
 	m := display.NewProgress(stderr)
 	if b.Data != "" {
-		err = b.fromDirectory(ctx, out, m)
+		return writeBackup(ctx, b.Output, stdout, to, func(out io.Writer) error { return b.fromDirectory(ctx, out, m) })
+	}
+	plan, err := b.plan(ctx)
+	if err != nil {
+		return err
+	}
+	if b.Dir != "" {
+		return b.intoDirectory(ctx, plan, to, m)
+	}
+	if err := plan.write(ctx, b.Output, stdout, to, m); err != nil {
+		return err
+	}
+	if b.All && plan.liveMissing && !plan.Complete() {
+		return errors.New("live members did not answer, so the backup lacks their parts")
+	}
+	return nil
+}
+
+// writeBackup lets fill write a backup to the named file, or to stdout if the name is "-".
+func writeBackup(ctx context.Context, name string, stdout io.Writer, to backupfile.Recipients, fill func(io.Writer) error) (err error) {
+	var out *backupfile.Output
+	if name == "-" {
+		out, err = backupfile.Stream(stdout, to)
 	} else {
-		err = b.fromNodes(ctx, out, m)
+		out, err = backupfile.Create(name, to)
 	}
-	return out.end(err)
-}
-
-// output is a backup being written. The file has a temporary name until it is complete, so that a partial backup is
-// never mistaken for a whole one.
-type output struct {
-	*bufio.Writer
-	file *os.File // nil when writing to standard output
-	name string
-}
-
-const outputBuffer = 256 << 10
-
-const partial = ".partial"
-
-func (b *Backup) create(stdout io.Writer) (*output, error) {
-	if b.Output == "-" {
-		return &output{Writer: bufio.NewWriterSize(stdout, outputBuffer)}, nil
-	}
-	if _, err := os.Lstat(b.Output); err == nil {
-		return nil, fmt.Errorf("-o %s: the file exists, name another one", b.Output)
-	}
-	f, err := os.OpenFile(b.Output+partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if errors.Is(err, os.ErrExist) {
-		return nil, fmt.Errorf("%s%s exists, from a backup that is running or was interrupted: remove it, or name another file with -o", b.Output, partial)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("-o: %w", err)
-	}
-	return &output{Writer: bufio.NewWriterSize(f, outputBuffer), file: f, name: b.Output}, nil
-}
-
-// end finishes the backup. If err is nil, it syncs the file and gives it its final name. Otherwise it removes the file.
-func (o *output) end(err error) error {
-	if err == nil {
-		err = o.Flush()
-	}
-	if o.file == nil {
-		return err
-	}
-	if err == nil {
-		err = o.file.Sync()
-	}
-	err = errors.Join(err, o.file.Close())
-	if err == nil {
-		err = os.Rename(o.name+partial, o.name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(o.name+partial))
-	}
-	if runtime.GOOS == "windows" {
-		return nil // Windows cannot sync a directory
-	}
-	dir, err := os.Open(filepath.Dir(o.name))
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return out.End(ctx, fill(out))
+}
+
+// intoDirectory adds a backup to --dir and removes old ones. It fails if the backup is incomplete, so that a scheduler
+// reports it.
+func (b *Backup) intoDirectory(ctx context.Context, plan *backupPlan, to backupfile.Recipients, m *display.Progress) (err error) {
+	dir, err := backupfile.OpenDirectory(b.Dir, plan.parts[0].via.report.Cluster)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.Close()) }()
+	name, err := dir.Name(time.Now(), plan.Complete(), len(to) > 0)
+	if err == nil {
+		err = plan.write(ctx, name, nil, to, m)
+	}
+	if err != nil {
+		return err
+	}
+	m.Printf("written and verified: %s", name)
+	removed, err := dir.Prune(name, b.Keep)
+	for _, old := range removed {
+		m.Printf("removed: %s", old)
+	}
+	if err == nil && !plan.Complete() {
+		err = errors.New("the backup is incomplete: it is kept, but replaces no complete one")
+	}
+	return err
 }
 
 // fromDirectory backs up the data directory of a stopped node.
@@ -157,24 +192,85 @@ type source struct {
 
 func (s *source) label() string { return labelIn(&s.report, s.report.Self) }
 
-// fromNodes backs up each running node in turn, as one part of the file.
-func (b *Backup) fromNodes(ctx context.Context, out io.Writer, m *display.Progress) error {
+// backupPart is a member's part of a backup, with the node from which it is fetched.
+type backupPart struct {
+	via    *source
+	member string
+	byID   bool // the request names the member, so it works even if a load balancer passes it to another node
+}
+
+// backupPlan lists the parts of a backup of running nodes.
+type backupPlan struct {
+	backupcmd.Coverage
+	parts       []backupPart
+	liveMissing bool // a member that is not known to be dead has no part
+}
+
+// plan decides which members' parts the backup will have.
+func (b *Backup) plan(ctx context.Context) (*backupPlan, error) {
 	sources, err := findNodes(ctx, b.Admin, b.Credential)
+	if err != nil {
+		return nil, err
+	}
+	plan, seen := &backupPlan{}, map[string]bool{}
+	for i := range sources {
+		s := &sources[i]
+		plan.parts, seen[s.report.Self] = append(plan.parts, backupPart{via: s, member: s.report.Self}), true
+		if s.report.Gossip != nil {
+			plan.NotReady = cmp.Or(plan.NotReady, s.report.Gossip.NotReady)
+		}
+	}
+	var relayed admin.BackupReport
+	if missing := missingMembers(sources); len(missing) > 0 && (b.All || b.Dir != "") {
+		if err := sources[0].DoJSON(ctx, "GET", "/admin/v1/backups", &relayed); err != nil {
+			return nil, fmt.Errorf("not in this backup: %s: name the --admin of each as well, because the first cannot fetch their parts: %w", strings.Join(missing, ", "), err)
+		}
+		plan.parts[0].byID = true
+	}
+	for _, s := range sources {
+		for _, m := range s.report.Members {
+			if seen[m.ID] || m.State == "left" || !slices.Contains(m.Roles, "presence") {
+				continue
+			}
+			switch seen[m.ID] = true; {
+			case slices.Contains(relayed.Members, m.ID):
+				plan.parts = append(plan.parts, backupPart{via: &sources[0], member: m.ID, byID: true})
+			case slices.Contains(relayed.Older, m.ID):
+				return nil, fmt.Errorf("older_member: %s is of a release that cannot send its part through another node: name its --admin as well", memberLabel(m.Name, m.ID))
+			default:
+				plan.Missing = append(plan.Missing, memberLabel(m.Name, m.ID))
+				plan.liveMissing = plan.liveMissing || m.State != "dead"
+			}
+		}
+	}
+	return plan, nil
+}
+
+// write writes the parts in turn, says whether the backup is complete, and if so tells the cluster.
+func (p *backupPlan) write(ctx context.Context, name string, stdout io.Writer, to backupfile.Recipients, m *display.Progress) error {
+	var began time.Time
+	err := writeBackup(ctx, name, stdout, to, func(out io.Writer) error {
+		for i, part := range p.parts {
+			taken, err := part.copy(ctx, out, i+1, len(p.parts), m)
+			if err != nil {
+				return err
+			}
+			began = cmp.Or(began, taken)
+		}
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	if missing := missingMembers(sources); len(missing) > 0 {
-		text := fmt.Sprintf("not in this backup: %s", strings.Join(missing, ", "))
-		if b.All {
-			return fmt.Errorf("%s: name the --admin of each as well, or leave out --all", text)
-		}
-		m.Printf("%s. What only they have is missing; of each change two nodes have it, unless --ack was 1", display.Plain(text))
+	if m.Printf("%s", p.Verdict()); !p.Complete() {
+		return nil
 	}
-	for i := range sources {
-		if err := sources[i].copy(ctx, out, i+1, len(sources), m); err != nil {
-			return err
+	for _, part := range p.parts { // a node of an earlier release refuses, but another one may accept
+		if _, err = part.via.Do(ctx, "POST", "/admin/v1/backups?taken="+url.QueryEscape(began.Format(time.RFC3339Nano))); err == nil {
+			return nil
 		}
 	}
+	m.Printf("! the cluster has not recorded the time of this backup: %v", err)
 	return nil
 }
 
@@ -184,23 +280,23 @@ func findNodes(ctx context.Context, admins []string, token adminapi.Credential) 
 		return nil, fmt.Errorf("--admin: %d nodes are more than %d", len(admins), persistence.MaxBackupParts)
 	}
 	sources := make([]source, len(admins))
-	for i, admin := range admins {
+	for i, address := range admins {
 		s := &sources[i]
-		s.Client = adminapi.Client{Admin: admin, Credential: token}
+		s.Client = adminapi.Client{Admin: address, Credential: token}
 		body, err := s.Do(ctx, "GET", "/admin/v1/cluster")
 		if err != nil {
 			return nil, err
 		}
 		if err := json.Unmarshal(body, &s.report); err != nil || s.report.Self == "" {
-			return nil, errors.Join(fmt.Errorf("%s did not answer with a cluster: is it a node of this version?", admin), err)
+			return nil, errors.Join(fmt.Errorf("%s did not answer with a cluster: is it a node of this version?", address), err)
 		}
 		if s.report.Cluster != sources[0].report.Cluster {
 			return nil, fmt.Errorf("%s is of cluster %q, %s of %q: all nodes of a backup must be in one cluster",
-				admins[0], display.Plain(sources[0].report.Cluster), admin, display.Plain(s.report.Cluster))
+				admins[0], display.Plain(sources[0].report.Cluster), address, display.Plain(s.report.Cluster))
 		}
 		for j := range i {
 			if sources[j].report.Self == s.report.Self {
-				return nil, fmt.Errorf("%s and %s are the same node, %s", admins[j], admin, s.label())
+				return nil, fmt.Errorf("%s and %s are the same node, %s", admins[j], address, s.label())
 			}
 		}
 	}
@@ -225,43 +321,50 @@ func missingMembers(sources []source) (labels []string) {
 	return labels
 }
 
-// copy streams a node's part of the backup to out and verifies it while copying.
-func (s *source) copy(ctx context.Context, out io.Writer, part, of int, m *display.Progress) error {
-	began := time.Now()
-	body, err := s.Stream(ctx, fmt.Sprintf("/admin/v1/backup?part=%d&of=%d", part, of))
+// copy streams a member's part of the backup to out and verifies it while copying. It returns the time of the snapshot.
+func (p backupPart) copy(ctx context.Context, out io.Writer, part, of int, m *display.Progress) (taken time.Time, err error) {
+	s, label, began := p.via, labelIn(&p.via.report, p.member), time.Now()
+	path := fmt.Sprintf("/admin/v1/backup?part=%d&of=%d", part, of)
+	if p.byID {
+		path = fmt.Sprintf("/admin/v1/backups/part?member=%s&part=%d&of=%d", url.QueryEscape(p.member), part, of)
+	}
+	body, err := s.Stream(ctx, path)
 	if err != nil {
-		return err
+		return taken, fmt.Errorf("the part of %s: %w", label, err)
 	}
 	defer func() { _ = body.Close() }()
-	r := persistence.NewBackupReader(io.TeeReader(bufio.NewReaderSize(body, outputBuffer), out))
+	r := persistence.NewBackupReader(io.TeeReader(bufio.NewReaderSize(body, 256<<10), out))
 	head, err := r.NextPart(part, of)
-	if id := "n" + strconv.FormatUint(head.Node, 36); err == nil && id != s.report.Self {
-		return fmt.Errorf("%s was %s and is %s now: begin again", s.Admin, s.label(), id)
+	if id := "n" + strconv.FormatUint(head.Node, 36); err == nil && id != p.member {
+		return taken, fmt.Errorf("%s was %s and is %s now: begin again", s.Admin, label, id)
 	}
 	var rows rowcount.Counter
 	for err == nil {
 		var record persistence.BackupRecord
 		if record, err = r.Read(); err == nil {
 			err = record.EachRow(rows.Add)
-			m.Update("%s: %d users, %s", s.label(), r.Count().Users, display.Size(r.Count().Bytes))
+			m.Update("%s: %d users, %s", label, r.Count().Users, display.Size(r.Count().Bytes))
 		}
 	}
 	if !errors.Is(err, io.EOF) {
-		return fmt.Errorf("%s sent an incomplete part: %w", s.Admin, err)
+		return taken, fmt.Errorf("%s sent an incomplete part of %s: %w", s.Admin, label, err)
 	}
 	c := r.Count()
-	from := cmp.Or(display.Plain(nameIn(&s.report, s.report.Self)), s.Admin)
-	m.Printf("%s: %d users, %d policies%s, %s in %.1f s, as of %s, from %s", display.Plain(s.report.Self), c.Users, c.Policies, rows.Count().Suffix(),
+	from := cmp.Or(display.Plain(nameIn(&s.report, p.member)), s.Admin)
+	m.Printf("%s: %d users, %d policies%s, %s in %.1f s, as of %s, from %s", display.Plain(p.member), c.Users, c.Policies, rows.Count().Suffix(),
 		display.Size(c.Bytes), time.Since(began).Seconds(), head.Taken.Local().Format("2006-01-02 15:04:05.000"), from)
-	return nil
+	return head.Taken, nil
 }
 
 // Restore holds the flags of the restore command.
 type Restore struct {
-	Data    string   `required:"" placeholder:"DIR" help:"Data directory to make: an empty one, or one that does not exist."`
-	Cluster string   `help:"Cluster that the backups must come from. Default: any, but the same for all."`
-	JSON    bool     `name:"json" help:"Print the result as JSON, one value per line."`
-	Files   []string `arg:"" name:"file" type:"existingfile" help:"Backups, as the command backup writes them. Copies of a user in several of them are merged."`
+	Data     string   `required:"" placeholder:"DIR" help:"Data directory to make: an empty one, or one that does not exist."`
+	Replace  bool     `help:"Allow --data to hold a stopped node's data, which is kept as DIR.before-TIME."`
+	Reapply  []string `sep:"none" placeholder:"NEWER" help:"A newer backup or a stopped node's data directory, whose erasures, revocations and deactivations stay in force. May be repeated."`
+	Identity string   `placeholder:"FILE" help:"File with the secret key of backups that are encrypted with age."`
+	Cluster  string   `help:"Cluster that the backups must come from. Default: any, but the same for all."`
+	JSON     bool     `name:"json" help:"Print the result as JSON, one value per line."`
+	Files    []string `arg:"" name:"file" help:"Backups, which may be compressed with gzip; - is the standard input, and a directory of backup --dir stands for its newest complete one. Copies of a user in several of them are merged."`
 }
 
 // Run creates the data directory from the backups and reports progress on standard error.
@@ -269,37 +372,18 @@ func (r *Restore) Run(ctx context.Context) error { return r.run(ctx, os.Stdout, 
 
 func (r *Restore) run(ctx context.Context, stdout, stderr io.Writer) error {
 	m := display.NewProgress(stderr)
-	var rows rowcount.Counter
-	report, err := persistence.Restore(ctx, persistence.RestoreConfig{
-		Dir: r.Data, Files: r.Files, Cluster: r.Cluster, Row: rows.Add,
-		Progress: func(p persistence.RestoreProgress) {
-			switch {
-			case p.Total > 0:
-				m.Update("%s: %d of %d records, %s", p.Stage, p.Done, p.Total, m.Elapsed())
-			default:
-				m.Update("%s: %d records, %s", p.Stage, p.Done, m.Elapsed())
-			}
-		},
-	})
+	restore := backupcmd.Restore{Data: r.Data, Cluster: r.Cluster, Identity: r.Identity, Files: r.Files, Reapply: r.Reapply, Replace: r.Replace}
+	result, err := restore.Run(ctx, os.Stdin, m)
 	if err != nil {
 		return err
 	}
-	for _, p := range report.Parts {
-		m.Printf("from node n%s as of %s", strconv.FormatUint(p.Node, 36), display.Time(p.Taken))
-	}
-	count := rows.Count()
-	m.Printf("%s: %d users, %d policies%s, verified, in %s; the node will be n%s",
-		r.Data, report.Users, report.Policies, count.Suffix(), m.Elapsed(), strconv.FormatUint(report.Node, 36))
 	var faults strings.Builder
-	storeFaults(&faults, r.Data, &report.Check)
+	storeFaults(&faults, r.Data, &result.Check)
 	if text := strings.TrimSpace(faults.String()); text != "" {
 		m.Printf("%s", text)
 	}
 	if !r.JSON {
 		return nil
 	}
-	return display.JSON(stdout, struct {
-		persistence.RestoreReport
-		rowcount.Count
-	}{report, count})
+	return display.JSON(stdout, result)
 }

@@ -2,20 +2,25 @@ package main
 
 import (
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 
+	"filippo.io/age"
 	"github.com/alecthomas/kong"
 
 	"rollcall/cmd/serve"
+	"rollcall/internal/admin"
 )
 
 // parsed parses a command line.
@@ -113,14 +118,7 @@ func TestBackupOfACluster(t *testing.T) {
 	views := settled(t, one, two)
 	published(t, one, two, strings.TrimSpace(tool(t, "token", "--server", one.url, "--user", "alice")))
 	name := filepath.Join(dir, "backup")
-	err := (&Backup{Admin: []string{one.admin}, All: true, Output: name}).run(t.Context(), io.Discard, io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "not in this backup: "+views[1].Self) {
-		t.Errorf("--all with one of two: %v", err)
-	}
-	if left, _ := filepath.Glob(name + "*"); len(left) > 0 {
-		t.Errorf("a refused backup left %q", left)
-	}
-	err = (&Backup{Admin: []string{one.admin, one.admin}, Output: name}).run(t.Context(), io.Discard, io.Discard)
+	err := (&Backup{Admin: []string{one.admin, one.admin}, Output: name}).run(t.Context(), io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "are the same node") {
 		t.Errorf("one node twice: %v", err)
 	}
@@ -186,6 +184,12 @@ func TestBackupErrorsSuggestAFix(t *testing.T) {
 		"serve with too many":   {[]string{"serve", "--listen=127.0.0.1:0", "--admin-listen=", "--data=" + out, "--min-copies=4"}, "a number from 1 to 3"},
 		"serve with no such":    {[]string{"serve", "--ack=some"}, `"1","2","all"`},
 		"restore into a store":  {[]string{"restore", "--data=" + dir, notes}, "not a Rollcall backup"},
+		"a name without -o":     {[]string{"backup", out}, "write a backup with -o"},
+		"verify of nothing":     {[]string{"backup", "verify"}, "needs a file"},
+		"verify of no backup":   {[]string{"backup", "verify", notes}, "not a Rollcall backup"},
+		"verify of no backups":  {[]string{"backup", "verify", empty}, "without a complete backup"},
+		"keeping none":          {[]string{"backup", "--dir", out, "--keep=0"}, "at least 1"},
+		"an empty recipient":    {[]string{"backup", "--dir", out, "--recipient="}, "want a public key"},
 		"backup without a name": {[]string{"backup"}, "--output"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -216,7 +220,7 @@ func TestBackupAndRestoreCountPeopleAndKeys(t *testing.T) {
 	if said := backedUp(t, Backup{Admin: []string{m.Admin}, Output: early}); !strings.Contains(said, "policies, 2 people in the directory, 2 API keys, ") {
 		t.Errorf("of a running node it said %q", said)
 	}
-	operator("POST", "directory/import?removeMissing=1", "Name,Email,Team\nAda,ada@example.com,Sales\n")
+	operator("DELETE", "directory/people?user=bo@example.com", "")
 	operator("DELETE", "keys?key=two", "")
 	stopped(t, m)
 	const left = "policies, 1 person in the directory, 1 API key, "
@@ -227,5 +231,164 @@ func TestBackupAndRestoreCountPeopleAndKeys(t *testing.T) {
 	err := (&Restore{Data: filepath.Join(dir, "restored"), Files: []string{late, early}, JSON: true}).run(t.Context(), &out, &said)
 	if err != nil || !strings.Contains(said.String(), left) || !strings.Contains(out.String(), `"people":1,"keys":1`) {
 		t.Errorf("the restore: %v\n%s%s", err, &said, &out)
+	}
+}
+
+// lastBackup returns the line of the member's metric for the last good backup.
+func (m *member) lastBackup(t *testing.T) string {
+	_, text := request(t, "GET", m.admin+"/metrics", "", "")
+	return regexp.MustCompile(`(?m)^rollcall_backup_last_success_timestamp_seconds .*`).FindString(text)
+}
+
+// awaitDead waits until the member lists the given number of members as dead.
+func (m *member) awaitDead(t *testing.T, dead int) {
+	m.awaitText(t, func() string {
+		_, text := request(t, "GET", m.admin+"/admin/v1/cluster", "", "")
+		return fmt.Sprint(strings.Count(text, `"state":"dead"`))
+	}, fmt.Sprintf("^%d$", dead))
+}
+
+func TestScheduledBackupsThroughOneNodeWhileOthersDie(t *testing.T) {
+	dir := t.TempDir()
+	one := joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
+	two := joined(t, dir, "n2", "--join="+one.gossip)
+	settled(t, one, two)
+	published(t, one, two, strings.TrimSpace(tool(t, "token", "--server", one.url, "--user", "alice")))
+	key, _ := age.GenerateX25519Identity()
+	identity, backups := saveIn(t, dir, "key", "\ufeff# a comment\r\n"+key.String()+" \r\n"), filepath.Join(dir, "backups")
+	scheduled := Backup{Admin: []string{one.admin}, Dir: backups, Keep: 1, Recipient: []string{key.Recipient().String()}}
+	none := one.lastBackup(t)
+	if said := backedUp(t, scheduled); strings.Count(said, ": 1 users") != 2 || !strings.Contains(said, "the backup is complete\n") {
+		t.Errorf("it said %q", said)
+	}
+	exits(t, 1, "encrypted with age.*--identity", "backup", "verify", backups)
+	exits(t, 0, "is intact: 2 nodes of cluster rollcall", "backup", "verify", "--identity", identity, backups)
+	first := two.lastBackup(t)
+	if first == none {
+		t.Errorf("after a backup the other node has %q", first)
+	}
+	three := joined(t, dir, "n3", "--join="+one.gossip)
+	settled(t, one, two, three)
+	three.awaitText(t, func() string { return three.lastBackup(t) }, regexp.QuoteMeta(first))
+
+	three.end(t, syscall.SIGKILL)
+	one.awaitDead(t, 1)
+	if said := backedUp(t, scheduled); !strings.Contains(said, "complete with one node missing") || !strings.Contains(said, "removed: ") {
+		t.Errorf("with one node dead it said %q", said)
+	}
+	second := one.lastBackup(t)
+	two.end(t, syscall.SIGKILL)
+	one.awaitDead(t, 2)
+	exits(t, 1, "INCOMPLETE", "backup", "--admin", one.admin, "--dir", backups, "--keep=1")
+	exits(t, 0, "INCOMPLETE", "backup", "--admin", one.admin, "--all", "-o", filepath.Join(dir, "rest"))
+	exits(t, 0, `Z\.backup\.age is intact: 2 nodes`, "backup", "verify", "--identity", identity, backups)
+
+	one.end(t, syscall.SIGKILL)
+	one = joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
+	if now := one.lastBackup(t); now != second || now == first {
+		t.Errorf("after a restart: %q, want that of the second backup %q, not of the first %q", now, second, first)
+	}
+	one.awaitText(t, func() string {
+		_, text := request(t, "GET", one.admin+"/admin/v1/health", "", "")
+		return text
+	}, `"lastBackup"`)
+}
+
+func TestBackupNamesAMemberOfAnOlderRelease(t *testing.T) {
+	first := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/admin/v1/backups" {
+			_ = json.NewEncoder(w).Encode(admin.BackupReport{Members: []string{"n1"}, Older: []string{"n2"}})
+			return
+		}
+		_, _ = io.WriteString(w, `{"self":"n1","members":[{"id":"n2","state":"alive","roles":["presence"]}]}`)
+	}))
+	defer first.Close()
+	err := (&Backup{Admin: []string{first.URL}, All: true, Output: "-"}).run(t.Context(), io.Discard, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "older_member: n2") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestRestoreReadsPipesAndGzip(t *testing.T) {
+	dir := t.TempDir()
+	o := operate(t, "", nil)
+	o.has(o.answer("POST", "/v1/publish", o.User(t, "alice"), `{"source":"note","note":"back at 3"}`), "^200")
+	var packed bytes.Buffer
+	packer := gzip.NewWriter(&packed)
+	if err := errors.Join((&Backup{Admin: []string{o.Admin}, Output: "-"}).run(t.Context(), packer, io.Discard), packer.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		args  []string
+		input []byte
+		want  string
+	}{
+		{[]string{"restore", "--data", dir + "/cut", "-"}, packed.Bytes()[:packed.Len()-9], "standard input: .*(cut off|unexpected EOF)"},
+		{[]string{"restore", "--data", dir + "/new/data", "/dev/stdin"}, packed.Bytes(), "1 users, 0 policies, verified"},
+		{[]string{"backup", "verify", "-"}, packed.Bytes(), "(?s)1 users.*standard input is intact"},
+	} {
+		c := node(t, tt.args...)
+		c.Stdin = bytes.NewReader(tt.input)
+		said, _ := c.CombinedOutput()
+		o.has(string(said), tt.want)
+	}
+	if left, _ := os.ReadDir(dir); len(left) != 1 {
+		t.Errorf("the restores left %v", left)
+	}
+}
+
+func TestGoingBackInTimeCanKeepErasuresAndRevocations(t *testing.T) {
+	dir := t.TempDir()
+	data, monday, tuesday := filepath.Join(dir, "data"), filepath.Join(dir, "monday"), filepath.Join(dir, "tuesday")
+	o := operate(t, data, nil)
+	operator := func(o operated, method, path, body string) string {
+		status, answer := request(t, method, o.Admin+"/admin/v1/"+path, "", body)
+		o.has(fmt.Sprint(status, answer), "^200")
+		return answer
+	}
+	note := func(login, text string) {
+		o.has(o.answer("POST", "/v1/publish", o.User(t, login), `{"source":"note","note":"`+text+`"}`), "^200")
+	}
+	note("alice", "secret note")
+	note("bob", "as on Monday")
+	o.newPersonalKey("alice", `{"name":"secret key name"}`)
+	o.has(o.answer("POST", "/v1/me/calendar-links", o.User(t, "alice"), `{"url":"https://calendar.example.com/secret.ics"}`), "^20")
+	operator(o, "POST", "directory/import", "Name,Email,Active\nAda secret,ada@example.com,yes\nBo,bo@example.com,yes\nCy,cy@example.com,yes\n")
+	kept, revoked := o.newKey("kept --scope read"), o.newKey("revoked --scope read")
+	backedUp(t, Backup{Admin: []string{o.Admin}, Output: monday})
+
+	note("bob", "as on Tuesday")
+	operator(o, "POST", "erase?user=alice", "")
+	operator(o, "POST", "erase?user=ada@example.com", "")
+	operator(o, "PUT", "revocations?user=carol", "")
+	operator(o, "DELETE", "keys?key=revoked", "")
+	operator(o, "POST", "directory/import?removeMissing=1", "Name,Email,Active\nBo,bo@example.com,no\n") // Cy leaves
+	backedUp(t, Backup{Admin: []string{o.Admin}, Output: tuesday})
+
+	restore := func(r Restore) string {
+		var said bytes.Buffer
+		err := r.run(t.Context(), io.Discard, &said)
+		return fmt.Sprint(said.String(), err)
+	}
+	o.has(restore(Restore{Data: dir + "/plain", Files: []string{monday}}), "! .*erased, revoked or deactivated after .* is back.*--reapply")
+	o.has(restore(Restore{Data: dir + "/swapped", Files: []string{tuesday}, Reapply: []string{monday}}), "not later than the backup")
+	o.has(restore(Restore{Data: data, Files: []string{monday}, Replace: true}), "another process")
+	const applied = "applied again: 2 erasures, 1 revocation, 2 revoked API keys, 2 deactivations\n<nil>"
+	o.has(restore(Restore{Data: dir + "/amended", Files: []string{monday}, Reapply: []string{tuesday}}), applied)
+	if err := o.Close(); err != nil {
+		t.Fatal(err)
+	}
+	o.has(restore(Restore{Data: data, Files: []string{monday}}), "not empty")
+	o.has(restore(Restore{Data: data, Files: []string{monday}, Reapply: []string{data}, Replace: true}), `data\.before-\w+\n`+applied)
+	previous, _ := filepath.Glob(data + ".before-*")
+	findings(t, Check{Data: previous[0]}, nil)
+
+	o = operate(t, data, nil)
+	o.has(o.readAlice(kept), "^200")
+	o.has(o.readAlice(revoked), "^401.*revoked")
+	o.has(o.readAlice(o.User(t, "carol")), "^401.*revoked")
+	o.has(o.run("directory status"), "2 deactivated")
+	if now := operator(o, "GET", "backup", ""); strings.Contains(now, "secret") || !strings.Contains(now, "as on Monday") || strings.Contains(now, "Tuesday") {
+		t.Errorf("the restored node has %q", now)
 	}
 }

@@ -63,7 +63,7 @@ type commands struct {
 	Config Config `cmd:"" help:"Check or show a node's settings."`
 	Reload Reload `cmd:"" help:"Make a node reload its configuration, as SIGHUP does, and list the changes that need a restart."`
 
-	Backup  Backup  `cmd:"" help:"Back up a node, or every node of a cluster, to a file."`
+	Backup  Backup  `cmd:"" help:"Back up a node or a whole cluster; backup verify checks a backup without restoring it."`
 	Restore Restore `cmd:"" help:"Make a new data directory from backups."`
 	Check   Check   `cmd:"" help:"Verify a data directory or the stores of running nodes."`
 

@@ -260,6 +260,24 @@ groups:
           summary: A connector of {{ $labels.job }} no longer reports.
           runbook: Run "rollcall connectors status". Start the process, check its key and its log, or run "rollcall connectors forget" if the connector was retired.
 
+      - alert: RollcallBackupOld
+        expr: time() - max by (job) (rollcall_backup_last_success_timestamp_seconds > 0) > 36 * 3600
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last good backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old.
+          runbook: Read the log of rollcall-backup.service or of the CronJob, or run "rollcall backup --all".
+
+      - alert: RollcallNoBackup
+        expr: max by (job) (rollcall_backup_last_success_timestamp_seconds) == 0
+        for: 36h
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} has never had a good backup.'
+          runbook: Enable rollcall-backup.timer or the chart's backup. If one of them is enabled, read its log.
+
       - alert: RollcallVersionsDiffer
         expr: count by (job) (count by (job, version) (rollcall_build_info)) > 1
         for: 60m

@@ -270,6 +270,29 @@ tests:
           - {labels: '{alertname="RollcallNoTargets",job="pods-gone"}', value: 1}
           - {labels: '{alertname="RollcallNoSpareNode",job="pod-pending"}', value: 1}
 
+  - name: backups
+    interval: 4m
+    input_series:
+      - series: 'rollcall_backup_last_success_timestamp_seconds{job="stopped",instance="n1"}'
+        values: 60x600
+      - series: 'rollcall_backup_last_success_timestamp_seconds{job="never",instance="n1"}'
+        values: 0x600
+      - series: 'rollcall_backup_last_success_timestamp_seconds{job="daily",instance="n1"}'
+        values: 60x360 86460x240
+      - series: 'rollcall_backup_last_success_timestamp_seconds{job="daily",instance="was-away"}'
+        values: 60x600
+      - series: 'rollcall_backup_last_success_timestamp_seconds{job="daily",instance="new"}'
+        values: 0x600
+    promql_expr_test:
+      - expr: count(ALERTS{alertname=~".*Backup.*",alertstate="firing"})
+        eval_time: 35h
+        exp_samples: []
+      - expr: count by (alertname, job) (ALERTS{alertname=~".*Backup.*",alertstate="firing"})
+        eval_time: 37h
+        exp_samples:
+          - {labels: '{alertname="RollcallBackupOld",job="stopped"}', value: 1}
+          - {labels: '{alertname="RollcallNoBackup",job="never"}', value: 1}
+
   - name: no node was ever scraped
     interval: 1m
     promql_expr_test:

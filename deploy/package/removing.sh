@@ -3,5 +3,5 @@
 # an upgrade. The system user and the data are kept.
 set -e
 case $1 in
-remove | 0) [ ! -d /run/systemd/system ] || systemctl disable --now rollcall-connectors.service rollcall.service ;;
+remove | 0) [ ! -d /run/systemd/system ] || systemctl disable --now rollcall-backup.timer rollcall-backup.service rollcall-connectors.service rollcall.service ;;
 esac

@@ -27,9 +27,12 @@ mv "%{buildroot}/usr/share/zsh/vendor-completions" "%{buildroot}/usr/share/zsh/s
 %dir /etc/rollcall
 %config(noreplace) /etc/rollcall/rollcall.yaml
 %config(noreplace) /etc/rollcall/connectors.yaml
+%config(noreplace) /etc/rollcall/backup.env
 /usr/bin/rollcall
 /usr/lib/systemd/system/rollcall.service
 /usr/lib/systemd/system/rollcall-connectors.service
+/usr/lib/systemd/system/rollcall-backup.service
+/usr/lib/systemd/system/rollcall-backup.timer
 /usr/share/bash-completion/completions/rollcall
 /usr/share/fish/vendor_completions.d/rollcall.fish
 /usr/share/zsh/site-functions/_rollcall

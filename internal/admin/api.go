@@ -25,6 +25,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/gateway/front"
 	"rollcall/gateway/native"
+	"rollcall/internal/admin/backups"
 	"rollcall/internal/health/monitor"
 	"rollcall/internal/ldapsync"
 	"rollcall/internal/parse"
@@ -38,6 +39,7 @@ type Config struct {
 	Front    *front.Front // also supplies the actors, the token verifier, the clock and the log
 	Clients  Clients
 	Store    Store
+	Backups  *backups.Last
 	Drain    Drain
 	Registry *prometheus.Registry
 	Panics   *panics.Log
@@ -74,6 +76,7 @@ type API struct {
 	surveyor *surveyor
 	surveys  *surveyServer
 	policies *policies
+	backups  *backupRoutes
 	health   *healthRoutes
 }
 
@@ -89,14 +92,18 @@ func New(c Config) *API {
 	observeConnectors(c.Registry, f.Actors.Connectors())
 	a.surveyor = &surveyor{view: a.view, node: f.Actors.Cluster(), panics: c.Panics}
 	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.Member.ID, name: c.Member.Profile.Name}
+	a.backups = newBackupRoutes(a)
 	a.health = &healthRoutes{view: a.view, surveyor: a.surveyor, monitor: c.Monitor, ready: c.Ready, now: f.Now}
-	a.surveys = newSurveyServer(surveyTopics(local, a.health, a.localDiagnosis), c.Panics)
+	a.surveys = newSurveyServer(a.backups.withTopics(surveyTopics(local, a.health, a.localDiagnosis)), c.Panics)
 	cluster.Handle(f.Actors.Cluster(), a.surveys.serve)
 	return a
 }
 
 // Close stops answering surveys and waits for the answers in progress.
-func (a *API) Close() { a.surveys.close() }
+func (a *API) Close() {
+	a.surveys.close()
+	a.backups.sender.Close()
+}
 
 // Report returns the cluster as this node sees it.
 func (a *API) Report() *ClusterReport { return a.view.report() }
@@ -134,7 +141,8 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("DELETE /admin/v1/keys", withQuery(a, a.revokeKey))
 	routeDirectory(mux, a)
 	routeConnectors(mux, a)
-	store := &storeRoutes{store: a.config.Store, actors: a.actors, directories: a.front.Directory, log: a.log, id: a.view.ID, cluster: a.view.Cluster}
+	a.backups.route(mux)
+	store := a.backups.store
 	mux.HandleFunc("GET /admin/v1/backup", accepts(store.backup, "part", "of"))
 	mux.HandleFunc("GET /admin/v1/check", accepts(store.check))
 	mux.HandleFunc("GET /admin/v1/digests", accepts(store.digests))

@@ -67,16 +67,24 @@ func (s *storeRoutes) backup(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.end()
-	began := time.Now()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
-	count, err := s.store.Backup(r.Context(), newStream(w), head, nil)
-	if err != nil {
-		s.log.Warn("a backup was not finished", "error", err, "users", count.Users)
+	if err := s.write(r.Context(), newStream(w), head, r.RemoteAddr); err != nil {
 		panic(http.ErrAbortHandler) // the client must not mistake the partial backup for a complete one
 	}
+}
+
+// write writes this node's part of a backup, and logs the outcome and the receiver. The store must be reserved.
+func (s *storeRoutes) write(ctx context.Context, w io.Writer, head persistence.BackupHead, receiver string) error {
+	began := time.Now()
+	count, err := s.store.Backup(ctx, w, head, nil)
+	if err != nil {
+		s.log.Warn("a backup was not finished", "error", err, "users", count.Users)
+		return err
+	}
 	s.log.Info("backup", "users", count.Users, "policies", count.Policies, "bytes", count.Bytes,
-		"seconds", time.Since(began).Seconds(), "to", r.RemoteAddr)
+		"seconds", time.Since(began).Seconds(), "to", receiver)
+	return nil
 }
 
 // head parses which part of a backup the request asks for. The default is part 1 of 1.

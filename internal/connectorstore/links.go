@@ -61,6 +61,18 @@ func ownerPrefix(u presence.UserID) (prefix []byte, table int) {
 	return slices.Concat([]byte{kindLink}, u.Tenant[:], owner), int(owner[len(owner)-1] % linkTables)
 }
 
+// OwnerOf returns the user whose link a stored row holds. It reports false for any other row.
+func OwnerOf(stored *messages.Row) (presence.UserID, bool) {
+	if len(stored.Key) == 0 || stored.Key[0] != kindLink {
+		return presence.UserID{}, false
+	}
+	r, err := decodeRow(stored)
+	if err != nil || r.link == nil {
+		return presence.UserID{}, false
+	}
+	return presence.UserID{Tenant: r.tenant(), MRI: r.link.User}, true
+}
+
 // linksOf returns a user's links, the oldest first, and the number of removed ones.
 func (s *Store) linksOf(u presence.UserID) (links []*row, removed int) {
 	prefix, table := ownerPrefix(u)

@@ -68,6 +68,23 @@ func PersonOf(row *messages.Row) (presence.UserID, bool) {
 	return presence.UserID{Tenant: presence.TenantID(row.Key[1:bucketAt]), MRI: r.Person()}, ok && r.Person() != ""
 }
 
+// UserOf returns the user whose entry, photo or membership a stored row holds or deletes. It reports false for any other
+// row.
+func UserOf(row *messages.Row) (presence.UserID, bool) {
+	if len(row.Key) <= recordAt || row.Key[0] != table {
+		return presence.UserID{}, false
+	}
+	mri, _, _ := bytes.Cut(row.Key[recordAt:], []byte{0})
+	return presence.UserID{Tenant: presence.TenantID(row.Key[1:bucketAt]), MRI: string(mri)}, len(mri) > 0
+}
+
+// Deactivates reports whether a stored row holds the entry of a deactivated person.
+func Deactivates(row *messages.Row) bool {
+	var entry messages.DirectoryPerson
+	_, ok := PersonOf(row)
+	return ok && entry.UnmarshalVT(row.Value) == nil && entry.Inactive
+}
+
 // mutex is a lock for which a context can stop waiting.
 type mutex chan struct{}
 

@@ -13,7 +13,7 @@ import (
 func (n *Node) newMonitor(c *Config) *monitor.Monitor {
 	m := monitor.Config{
 		Metrics: n.registry, Traffic: n.actorMetrics, MinCopies: c.Min, Draining: n.drain.draining, Issuers: n.issuers,
-		Now: c.Now, Log: c.Log,
+		LastBackup: n.lastBackup.Time, Now: c.Now, Log: c.Log,
 	}
 	if c.Cluster != nil {
 		m.RosterFile = filepath.Join(c.Store.Dir, "roster")

@@ -40,6 +40,7 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/admin"
+	"rollcall/internal/admin/backups"
 	"rollcall/internal/claimsync"
 	"rollcall/internal/directories"
 	"rollcall/internal/health/monitor"
@@ -125,6 +126,7 @@ type Node struct {
 	webhooks   *webhooks.Notifier
 	feed       *changefeed.Server
 	admin      *admin.API
+	lastBackup *backups.Last
 	page       page
 	server     *server
 	registry   *prometheus.Registry
@@ -267,7 +269,7 @@ func (n *Node) newAdmin(c *Config) *admin.API {
 	n.ldap = n.newLDAP(c)
 	n.monitor = n.newMonitor(c)
 	return admin.New(admin.Config{
-		Front: n.Front, Clients: n.native, Store: n.store, Drain: n.drain, Registry: n.registry, Panics: n.panics,
+		Front: n.Front, Clients: n.native, Store: n.store, Backups: n.lastBackup, Drain: n.drain, Registry: n.registry, Panics: n.panics,
 		Monitor: n.monitor, Member: m, Program: c.Build.String(), Demo: c.Issuer != nil, Ready: n.readyForClients, LDAP: n.ldap,
 		Tokens: c.Server.AdminTokens, Settings: c.Server.Settings, Reload: c.Server.Reload, RecentLog: c.Server.RecentLog,
 	})
@@ -284,6 +286,9 @@ func (n *Node) open(c *Config) (err error) {
 		store.Fatal = c.Fatal
 	}
 	if n.store, err = persistence.Open(store); err != nil {
+		return err
+	}
+	if n.lastBackup, err = backups.LoadLast(n.store, c.Now, n.registry); err != nil {
 		return err
 	}
 	if err := n.openActors(c); err != nil {

@@ -24,6 +24,10 @@ func (n *Node) startTasks(ctx context.Context) {
 			disk.Run(ctx, n.cluster.gossip, n.log)
 		})
 	}
+	n.wg.Go(func() {
+		defer n.panics.One("fetching the time of the last backup")
+		n.admin.FetchLastBackup(ctx)
+	})
 	n.wg.Go(func() { n.refreshKeys(ctx) })
 	n.wg.Go(func() { n.syncLDAP(ctx) })
 	n.wg.Go(func() { n.sampleHealth(ctx) })

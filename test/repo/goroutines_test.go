@@ -32,6 +32,8 @@ var unguarded = map[string]string{
 	"gateway/wsconn hijackStream":                       "it forgets what it reads",
 	"persistence/internal/badgerdb DB.shutDown":         "the store is closed: with the node, or by a command",
 	"persistence/internal/badgerdb verifier.openTables": "openTable recovers, and the node is not ready yet",
+	"internal/admin/backups Sender.find":                "its timers only cancel; the goroutine that reads the store has a guard",
+	"internal/admin/backups transfer.read":              "it only cancels",
 	"internal/signin renewer.close":                     "it only cancels",
 	"wheel Wheel.StartBy":                               "each Fire has a guard",
 }

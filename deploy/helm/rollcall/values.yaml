@@ -21,7 +21,7 @@ clusterSecret: rollcall
 # Secret of type kubernetes.io/tls. Without it, nodes serve plain HTTP, for use behind an ingress.
 tlsSecret: ""
 # TLS for the admin port. The secret has tls.crt, tls.key and the authority in ca.crt, as cert-manager writes them.
-# The certificate must name NAME-nodes and *.NAME-nodes, where NAME is the StatefulSet's name.
+# The certificate must name NAME-nodes, *.NAME-nodes and, for backups, NAME-admin, where NAME is the StatefulSet's name.
 adminTLSSecret: ""
 # Secret whose key client-secret holds the secret of the page's client. The page itself is turned on in config:
 # page: true and page-client-id.
@@ -101,6 +101,27 @@ connectors:
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 512Mi}
+
+# A CronJob that backs up all nodes into a volume of its own.
+backup:
+  enabled: false
+  schedule: "0 2 * * *" # the alert RollcallBackupOld expects at least one a day
+  keep: 14 # number of complete backups to keep
+  recipients: [] # public keys of age-keygen (age1...); without one the files are not encrypted
+  existingClaim: "" # default: a claim that the chart creates, and keeps when it is uninstalled
+  size: 20Gi
+  className: ""
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+    limits: {memory: 512Mi}
+
+# While from is set, all nodes are stopped and a Job replaces the data of one: see "Backup and restore" in deploy/README.md.
+restore:
+  from: "" # /backups for the newest complete backup, /backups/NAME for another, or - for the Job's standard input
+  pod: 0 # the number of the pod whose volume is filled; it must be in the zone of the backups' volume
+  # Newer data whose erasures, revocations and deactivations stay in force. The default is the data that is replaced.
+  reapply: [/var/lib/rollcall/data]
+  identitySecret: "" # Secret whose entry "identity" holds the secret key of encrypted backups
 
 networkPolicy:
   enabled: true

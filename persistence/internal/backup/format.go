@@ -177,8 +177,11 @@ func (r BackupRecord) carried() protowire.Number {
 	return field
 }
 
-// eachRevocation calls its callback for every revocation in r, if r carries revocations.
-func (r BackupRecord) eachRevocation(each func(*messages.Revocation) error) error {
+// EachRevocation calls its callback for every revocation in r, if r carries revocations.
+func (r BackupRecord) EachRevocation(each func(*messages.Revocation) error) error {
+	if r.carried() != revocationsField {
+		return nil
+	}
 	var page messages.Revocations
 	if err := page.UnmarshalVT(r.payload); err != nil {
 		return damaged(r.at, "revocations that cannot be read: %v", err)

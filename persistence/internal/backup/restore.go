@@ -22,7 +22,7 @@ import (
 	"rollcall/presence"
 )
 
-// Plan describes a restore. Only Cluster, Progress and Row are optional.
+// Plan describes a restore. Dir, Files, Now, OpenFile, Open and Verify are required.
 type Plan struct {
 	Dir      string
 	Files    []string
@@ -30,6 +30,9 @@ type Plan struct {
 	Progress func(RestoreProgress)
 	Row      func(*messages.Row)
 	Now      func() time.Time
+	OpenFile func(name string) (io.ReadCloser, error)
+	Amend    Amendments
+	Replace  bool
 	// Open creates a store in an empty directory. It need not sync its commits.
 	Open func(dir string) (Target, error)
 	// Verify checks the files of that store after it was closed.
@@ -63,6 +66,8 @@ type RestoreReport struct {
 	Users    int          `json:"users"`
 	Policies int          `json:"policies"`
 	Check    CheckReport  `json:"check"` // may list never-ending sessions and future versions from the backup
+
+	Replaced string `json:"replaced,omitempty"` // the directory to which the previous store was moved
 }
 
 var ErrNotEmpty = errors.New("the directory is not empty")
@@ -109,6 +114,8 @@ type restore struct {
 	ctx    context.Context
 	total  uint64 // records in all files
 	report RestoreReport
+
+	previous []string // names of the files of the store that is being replaced
 }
 
 func (r *restore) dir() string { return filepath.Join(r.cfg.Dir, RestoreDir) }
@@ -119,19 +126,45 @@ func (r *restore) progress(stage string, done, total uint64) {
 	}
 }
 
-// prepare removes the leftovers of an interrupted restore. It fails if the directory holds other files.
+// prepare removes the leftovers of an interrupted restore. It fails if the directory holds other files, unless they are
+// a store that is to be replaced.
 func (r *restore) prepare() error {
 	names, err := datadir.Entries(r.cfg.Dir)
 	if err != nil {
 		return err
 	}
-	if len(names) == 1 && names[0] == RestoreDir {
-		return os.RemoveAll(r.dir())
+	r.previous = slices.DeleteFunc(names, func(n string) bool { return n == RestoreDir })
+	isStore := slices.Contains(r.previous, datadir.IdentityFile) || slices.Contains(r.previous, datadir.BadgerDir)
+	if len(r.previous) > 0 && !(r.cfg.Replace && isStore) {
+		return datadir.Refuse(r.cfg.Dir, ErrNotEmpty, remedyRestore, "it holds %q", r.previous[0])
 	}
-	if len(names) > 0 {
-		return datadir.Refuse(r.cfg.Dir, ErrNotEmpty, remedyRestore, "it holds %q", names[0])
+	return os.RemoveAll(r.dir())
+}
+
+// movePrevious moves the store that is being replaced into a new directory next to its own. If that fails, it moves the
+// store back.
+func (r *restore) movePrevious() error {
+	if len(r.previous) == 0 {
+		return nil
 	}
-	return nil
+	dir, err := filepath.Abs(r.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	aside := dir + ".before-" + r.cfg.Now().UTC().Format("20060102T150405Z")
+	if err := os.Mkdir(aside, 0o700); err != nil {
+		return fmt.Errorf("move the previous store aside: %w", err)
+	}
+	for i, name := range r.previous {
+		if err := os.Rename(filepath.Join(dir, name), filepath.Join(aside, name)); err != nil {
+			for _, moved := range r.previous[:i] {
+				err = errors.Join(err, os.Rename(filepath.Join(aside, moved), filepath.Join(dir, moved)))
+			}
+			return fmt.Errorf("move the previous store aside: %w", errors.Join(err, os.Remove(aside)))
+		}
+	}
+	r.report.Replaced = aside
+	return errors.Join(datadir.SyncDir(aside), datadir.SyncDir(filepath.Dir(dir)))
 }
 
 // examineFiles validates all files completely, so that a bad one is found before anything is created.
@@ -172,7 +205,7 @@ const progressEvery = 1000
 func (r *restore) validate(rec BackupRecord) error {
 	if rec.carried() == rowsField {
 		return rec.EachRow(func(row *messages.Row) {
-			if r.cfg.Row != nil {
+			if omit := r.cfg.Amend.OmitRow; r.cfg.Row != nil && (omit == nil || !omit(row)) {
 				r.cfg.Row(row)
 			}
 		})
@@ -186,9 +219,9 @@ func (r *restore) validate(rec BackupRecord) error {
 
 // read reads a backup file. It calls part(head) for every part, unless that is nil, and each(record) for every record.
 func (r *restore) read(name string, part func(BackupHead) error, each func(BackupRecord) error) (err error) {
-	f, err := os.Open(name)
+	f, err := r.cfg.OpenFile(name)
 	if err != nil {
-		return fmt.Errorf("backup: %w", err)
+		return err
 	}
 	defer func() {
 		_ = f.Close() // nothing was written
@@ -261,6 +294,9 @@ func (r *restore) settle() error {
 		return err
 	}
 	names, err := datadir.Entries(r.dir())
+	if err == nil {
+		err = r.movePrevious()
+	}
 	if err != nil {
 		return err
 	}
@@ -295,17 +331,20 @@ const (
 // fill writes the records of all files into the store.
 func (r *restore) fill(s Target) error {
 	f := &filling{store: s, page: limit.Page{Room: fillBytes}, slots: make(chan struct{}, fillAhead), failed: make(chan error, 1)}
+	if err := r.cfg.Amend.store(f); err != nil {
+		return f.end(err)
+	}
 	return f.end(r.reread("storing", func(rec BackupRecord) error {
-		c, ok, err := rec.User()
+		c, ok, err := r.cfg.Amend.user(rec)
 		switch {
 		case err != nil:
 			return err
 		case ok:
 			return f.add(c, len(rec.payload))
 		case rec.carried() == revocationsField:
-			return rec.eachRevocation(f.revocation)
+			return rec.EachRevocation(f.revocation)
 		case rec.carried() == rowsField:
-			_, err := putRows(s, rec)
+			_, err := putRows(s, rec, r.cfg.Amend.OmitRow)
 			return err
 		}
 		p, _, err := rec.Policy()
@@ -414,14 +453,14 @@ func (r *restore) compare(s Target) error {
 		versions[p.Tenant] = p.Version
 	}
 	return r.reread("comparing", func(rec BackupRecord) error {
-		c, ok, err := rec.User()
+		c, ok, err := r.cfg.Amend.user(rec)
 		switch {
 		case err != nil:
 			return err
 		case ok:
 			return r.contains(s, c)
 		case rec.carried() == rowsField:
-			if added, err := putRows(s, rec); err != nil || !added {
+			if added, err := putRows(s, rec, r.cfg.Amend.OmitRow); err != nil || !added {
 				return err
 			}
 			return lacks("a row", "a table")

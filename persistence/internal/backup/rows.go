@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"context"
+	"slices"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -65,10 +66,14 @@ func (r BackupRecord) rows() ([]*messages.Row, error) {
 	return page.Rows, nil
 }
 
-// putRows stores the rows of a record, and reports whether any of them was new.
-func putRows(s Target, rec BackupRecord) (added bool, err error) {
+// putRows stores the rows of a record that omit does not select, and reports whether any of them was new. omit may be
+// nil.
+func putRows(s Target, rec BackupRecord, omit func(*messages.Row) bool) (added bool, err error) {
 	page, err := rec.rows()
-	if err != nil {
+	if omit != nil {
+		page = slices.DeleteFunc(page, omit)
+	}
+	if err != nil || len(page) == 0 {
 		return false, err
 	}
 	outcomes, err := s.PutRows(page)

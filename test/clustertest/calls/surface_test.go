@@ -53,6 +53,9 @@ var unsent = map[string]string{
 	"expirationDutaion":             "one library's name for expirationDuration, which is sent",
 
 	"GET /admin/v1/whoami":              "for operators",
+	"GET /admin/v1/backups":             "for operators",
+	"POST /admin/v1/backups":            "for operators",
+	"GET /admin/v1/backups/part":        "for operators",
 	"GET /admin/v1/health":              "for operators",
 	"GET /admin/v1/top":                 "for operators",
 	"GET /admin/v1/diagnose":            "for operators",

@@ -252,6 +252,7 @@ func operatorRoutes(c *client) {
 		"GET /admin/v1/revocations", "DELETE /admin/v1/revocations?user=carol", "POST /admin/v1/erase?user=carol",
 		"POST /admin/v1/keys?name=wall&scope=read&expires=in+1h", "GET /admin/v1/keys?personal=false", "DELETE /admin/v1/keys?key=wall",
 		"GET /admin/v1/policy", "PATCH /admin/v1/policy?set=withoutDevice%3Dfalse",
+		"POST /admin/v1/backups?taken=2020-01-31T02:00:00Z", "GET /admin/v1/backups", "GET /admin/v1/backups/part?member=&part=1&of=1",
 		"GET /admin/v1/backup?part=1&of=1", "GET /admin/v1/check", "GET /admin/v1/digests",
 	} {
 		c.call(200, "operator", request, "")

@@ -20,6 +20,13 @@ spec:
         - {port: 7946, protocol: UDP}
         - {port: 7947, protocol: TCP}
         - {port: 8081, protocol: TCP}
+    {{- if .Values.backup.enabled }}
+    - from:
+        - podSelector:
+            matchLabels: {{- include "rollcall.backupSelector" . | nindent 14 }}
+      ports:
+        - {port: 8081, protocol: TCP}
+    {{- end }}
     {{- with .Values.networkPolicy.adminFrom }}
     - from: {{- toYaml . | nindent 8 }}
       ports:

@@ -5,7 +5,7 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "rollcall.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ empty .Values.restore.from | ternary .Values.replicas 0 }}
   serviceName: {{ include "rollcall.name" . }}-nodes
   podManagementPolicy: Parallel # the first pod is not ready without a second
   minReadySeconds: 15 # time for a pod to catch up before a rolling update stops the next one

@@ -378,6 +378,35 @@ paths:
       responses:
         "200": {description: The backup. The connection is cut if it fails., content: {application/octet-stream: {schema: {type: string, format: binary}}}}
         default: *error
+  /admin/v1/backups:
+    get:
+      operationId: getBackups
+      summary: Get the time of the last good backup, and the members that can send their parts through this node.
+      <<: *admin
+      responses:
+        "200": {description: What the members have answered., content: {application/json: {schema: {$ref: "#/components/schemas/BackupReport"}}}}
+        default: *error
+    post:
+      operationId: recordBackup
+      summary: Tell all members that a good backup was made.
+      <<: *admin
+      parameters:
+        - {name: taken, in: query, required: true, description: "When the backup began, in RFC 3339. A time in the future counts as now.", schema: *string}
+      responses:
+        "200": {description: What the members have answered., content: {application/json: {schema: {$ref: "#/components/schemas/BackupReport"}}}}
+        default: *error
+  /admin/v1/backups/part:
+    get:
+      operationId: getMemberBackup
+      summary: Get any member's part of a backup through this node.
+      <<: *admin
+      parameters:
+        - {name: member, in: query, description: The member's id. The default is this node., schema: *string}
+        - {name: part, in: query, description: The number of this part. The default is 1., schema: *positive}
+        - {name: of, in: query, description: The number of parts. The default is 1., schema: *positive}
+      responses:
+        "200": {description: The backup. The connection is cut if it fails., content: {application/octet-stream: {schema: {type: string, format: binary}}}}
+        default: *error
   /admin/v1/check:
     get:
       operationId: checkStore

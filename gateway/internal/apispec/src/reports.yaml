@@ -457,6 +457,14 @@ components:
         wrongShards: {type: array, items: *int}
         aside: {type: integer, description: Values that could not be read and were quarantined.}
         asideOf: *strings
+    BackupReport:
+      type: object
+      required: [members, older, missing]
+      properties:
+        lastBackup: {type: string, format: date-time, description: When the last good backup began. Absent if no member knows of one.}
+        members: {type: array, items: *string, description: The ids of the members that have answered.}
+        older: {type: array, items: *string, description: The ids of the missing members that are of an older release.}
+        missing: {type: array, items: {$ref: "#/components/schemas/MissingNode"}}
     DigestReport:
       type: object
       required: [self, tableHash, settled, endpoints, shards]

@@ -1,0 +1,188 @@
+// Package backupcmd has the steps of the commands backup and restore that need no running node: deciding whether a set
+// of parts is complete, verifying files, and restoring them. It parses no flags.
+package backupcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"rollcall/cmd/internal/display"
+	"rollcall/cmd/node/internal/backupfile"
+	"rollcall/cmd/node/internal/reapply"
+	"rollcall/cmd/node/internal/rowcount"
+	"rollcall/persistence"
+)
+
+// Restore describes a restore. Its fields are the flags of the restore command.
+type Restore struct {
+	Data, Cluster, Identity string
+	Files, Reapply          []string
+	Replace                 bool
+}
+
+// Restored is the result of a restore.
+type Restored struct {
+	persistence.RestoreReport
+	rowcount.Count
+	Reapplied *reapply.Count `json:"reapplied,omitempty"` // nil without --reapply
+}
+
+// Run creates the data directory, and reports its progress and result to m.
+func (r Restore) Run(ctx context.Context, stdin io.Reader, m *display.Progress) (result Restored, err error) {
+	in := &backupfile.Inputs{Stdin: stdin}
+	defer in.Close()
+	if in.Identities, err = backupfile.ReadIdentities(r.Identity); err != nil {
+		return result, err
+	}
+	var rows rowcount.Counter
+	config := persistence.RestoreConfig{
+		Dir: r.Data, Cluster: r.Cluster, Replace: r.Replace, Row: rows.Add, OpenFile: in.Open,
+		Progress: func(p persistence.RestoreProgress) {
+			if p.Total > 0 {
+				m.Update("%s: %d of %d records, %s", p.Stage, p.Done, p.Total, m.Elapsed())
+			} else {
+				m.Update("%s: %d records, %s", p.Stage, p.Done, m.Elapsed())
+			}
+		},
+	}
+	for _, given := range r.Files {
+		name, err := resolve(given, r.Cluster, m)
+		if err == nil {
+			err = in.Keep(ctx, name, r.Data)
+		}
+		if err != nil {
+			return result, err
+		}
+		config.Files = append(config.Files, name)
+	}
+	if len(r.Reapply) > 0 {
+		result.Reapplied = &reapply.Count{}
+		if config.Amend, *result.Reapplied, err = r.amendments(ctx, in, config.Files, m); err != nil {
+			return result, err
+		}
+	}
+	if result.RestoreReport, err = persistence.Restore(ctx, config); err != nil {
+		return result, err
+	}
+	for _, row := range config.Amend.Rows {
+		rows.Add(row)
+	}
+	result.Count = rows.Count()
+	result.print(r.Data, m)
+	return result, nil
+}
+
+// resolve is like backupfile.Resolve, and also reports which file it has chosen and whether that is incomplete.
+func resolve(given, cluster string, m *display.Progress) (string, error) {
+	name, err := backupfile.Resolve(given, cluster)
+	if err == nil && name != given {
+		m.Printf("the newest complete backup is %s", name)
+	}
+	if backupfile.Incomplete(name) {
+		m.Printf("! %s was made while nodes were missing, and may lack data", name)
+	}
+	return name, err
+}
+
+func (r *Restored) print(dir string, m *display.Progress) {
+	var taken time.Time
+	for _, p := range r.Parts {
+		m.Printf("from node %s as of %s", nodeID(p.Node), display.Time(p.Taken))
+		if p.Part == 1 && p.Taken.After(taken) {
+			taken = p.Taken
+		}
+	}
+	m.Printf("%s: %d users, %d policies%s, verified, in %s; the node will be %s", dir, r.Users, r.Policies, r.Suffix(), m.Elapsed(), nodeID(r.Node))
+	if r.Replaced != "" {
+		m.Printf("the previous data is in %s", r.Replaced)
+	}
+	if c := r.Reapplied; c != nil {
+		m.Printf("applied again: %s, %s, %s, %s", display.Quantity(c.Erasures, "erasure"), display.Quantity(c.Revocations, "revocation"),
+			display.Quantity(c.Keys, "revoked API key"), display.Quantity(c.Deactivations, "deactivation"))
+		return
+	}
+	m.Printf("! Unless this node joins a cluster that has newer data, whatever was erased, revoked or deactivated after %s is back, API keys included. "+
+		"To prevent that, restore with --reapply and a newer backup or the old data directory.", display.Time(taken))
+}
+
+func nodeID(node uint64) string { return "n" + strconv.FormatUint(node, 36) }
+
+// amendments compares the backups in files with the newer data that --reapply names.
+func (r Restore) amendments(ctx context.Context, in *backupfile.Inputs, files []string, m *display.Progress) (a persistence.RestoreAmendments, count reapply.Count, err error) {
+	old, newer := reapply.NewLedger(), reapply.NewLedger()
+	var restored []backupfile.Part
+	for _, name := range files {
+		m.Update("reading %s", backupfile.Label(name))
+		parts, err := in.Scan(ctx, name, visitor(old))
+		if err != nil {
+			return a, count, err
+		}
+		restored = append(restored, parts...)
+	}
+	for _, name := range r.Reapply {
+		m.Update("reading %s", backupfile.Label(name))
+		parts, err := r.scanNewer(ctx, in, name, visitor(newer), m)
+		if err == nil {
+			err = checkNewer(name, parts, restored)
+		}
+		if err != nil {
+			return a, count, fmt.Errorf("--reapply: %w", err)
+		}
+	}
+	a, count = newer.Since(old)
+	return a, count, nil
+}
+
+func visitor(l *reapply.Ledger) backupfile.Visitor {
+	return backupfile.Visitor{User: l.AddUser, Revocation: l.AddRevocation, Row: l.AddRow}
+}
+
+// checkNewer returns an error if the parts of the named backup cannot know what happened after the restored ones.
+func checkNewer(name string, parts, restored []backupfile.Part) error {
+	for _, p := range parts {
+		for _, old := range restored {
+			if p.Cluster != "" && old.Cluster != "" && p.Cluster != old.Cluster {
+				return fmt.Errorf("%s is from cluster %q, not from %q", backupfile.Label(name), p.Cluster, old.Cluster)
+			}
+		}
+	}
+	byTime := func(a, b backupfile.Part) int { return a.Taken.Compare(b.Taken) }
+	if taken := slices.MaxFunc(parts, byTime).Taken; !taken.After(slices.MaxFunc(restored, byTime).Taken) {
+		return fmt.Errorf("%s is as of %s, which is not later than the backup to restore", backupfile.Label(name), display.Time(taken))
+	}
+	return nil
+}
+
+// scanNewer reads a data directory, a backup, or the newest backup in a directory of backups.
+func (r Restore) scanNewer(ctx context.Context, in *backupfile.Inputs, name string, v backupfile.Visitor, m *display.Progress) ([]backupfile.Part, error) {
+	if _, err := os.Stat(filepath.Join(name, "identity")); err == nil {
+		return scanStore(ctx, name, v)
+	}
+	name, err := resolve(name, r.Cluster, m)
+	if err != nil {
+		return nil, fmt.Errorf("%w, or a node's data directory", err)
+	}
+	return in.Scan(ctx, name, v)
+}
+
+// scanStore reads the data directory of a stopped node as if it were a backup.
+func scanStore(ctx context.Context, dir string, v backupfile.Visitor) ([]backupfile.Part, error) {
+	s, err := persistence.OpenExisting(persistence.Config{Dir: dir, Ballast: -1, Fatal: func(error) {}})
+	if err != nil {
+		return nil, err
+	}
+	r, w := io.Pipe()
+	go func() {
+		_, err := s.Backup(ctx, w, persistence.BackupHead{Part: 1, Of: 1}, nil)
+		w.CloseWithError(err)
+	}()
+	parts, err := backupfile.Scan(ctx, r, v)
+	return parts, errors.Join(err, r.Close(), s.Close()) // closing the pipe ends the backup, for which the store waits
+}

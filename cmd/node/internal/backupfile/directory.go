@@ -1,0 +1,149 @@
+package backupfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gofrs/flock"
+)
+
+const (
+	timeLayout = "20060102T150405Z"
+	incomplete = "-incomplete"
+	lockFile   = ".rollcall-backup.lock"
+)
+
+var datedName = regexp.MustCompile(`^(.+)-(\d{8}T\d{6}Z)(` + incomplete + `)?\.backup(?:\.age)?(\.partial)?$`)
+
+// dated is a file with a name that Directory.Name could have returned, or the temporary form of such a name.
+type dated struct {
+	path, prefix, time  string
+	incomplete, partial bool
+}
+
+// listDated returns the dated files in dir, the newest first.
+func listDated(dir string) (files []dated, err error) {
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if m := datedName.FindStringSubmatch(e.Name()); m != nil && e.Type().IsRegular() {
+			files = append(files, dated{filepath.Join(dir, e.Name()), m[1], m[2], m[3] != "", m[4] != ""})
+		}
+	}
+	slices.SortStableFunc(files, func(a, b dated) int { return strings.Compare(b.time, a.time) })
+	return files, err
+}
+
+// prefixOf returns the beginning of the names of a cluster's backups. A standalone node has no cluster name.
+func prefixOf(cluster string) string { return url.PathEscape(cmp.Or(cluster, "rollcall")) }
+
+// Directory is the set of one cluster's dated backups in a directory, which is locked against other writers.
+type Directory struct {
+	path, prefix string
+	lock         *flock.Flock
+}
+
+// OpenDirectory creates and locks a directory of backups, and removes what interrupted backups have left in it.
+func OpenDirectory(path, cluster string) (*Directory, error) {
+	d := &Directory{path: path, prefix: prefixOf(cluster), lock: flock.New(filepath.Join(path, lockFile))}
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return nil, fmt.Errorf("--dir: %w", err)
+	}
+	if locked, err := d.lock.TryLock(); !locked {
+		return nil, fmt.Errorf("--dir %s: %w", path, cmp.Or(err, errors.New("another backup is being written to it")))
+	}
+	files, err := d.list()
+	for _, f := range files {
+		if f.partial {
+			err = errors.Join(err, os.Remove(f.path))
+		}
+	}
+	if err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
+	return d, nil
+}
+
+// Close unlocks the directory.
+func (d *Directory) Close() error { return d.lock.Unlock() }
+
+func (d *Directory) list() ([]dated, error) {
+	files, err := listDated(d.path)
+	return slices.DeleteFunc(files, func(f dated) bool { return f.prefix != d.prefix }), err
+}
+
+// Name returns the path for a new backup. If another backup has the same second, it takes the next free one.
+func (d *Directory) Name(now time.Time, complete, encrypted bool) (string, error) {
+	files, err := d.list()
+	for slices.ContainsFunc(files, func(f dated) bool { return f.time == now.UTC().Format(timeLayout) }) {
+		now = now.Add(time.Second)
+	}
+	name := d.prefix + "-" + now.UTC().Format(timeLayout)
+	if !complete {
+		name += incomplete
+	}
+	if name += ".backup"; encrypted {
+		name += ".age"
+	}
+	return filepath.Join(d.path, name), err
+}
+
+// Prune removes old backups after the one at the path written has been added, and returns their paths. It keeps that
+// one, whatever its date, and so many others that keep complete ones remain. Incomplete backups are counted separately,
+// so they never displace a complete one; they also go once keep newer complete ones exist.
+func (d *Directory) Prune(written string, keep int) (removed []string, err error) {
+	files, err := d.list()
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(files, func(f dated) bool { return f.path == written }); i > 0 {
+		files = slices.Concat(files[i:i+1], files[:i], files[i+1:])
+	}
+	var complete, others int
+	for _, f := range files {
+		expired := complete >= keep || f.incomplete && others >= keep
+		switch {
+		case expired:
+			if err := os.Remove(f.path); err != nil {
+				return removed, err
+			}
+			removed = append(removed, f.path)
+		case f.incomplete:
+			others++
+		default:
+			complete++
+		}
+	}
+	return removed, nil
+}
+
+// Resolve returns the newest complete backup in name if that is a directory, and otherwise name itself. If cluster is
+// empty, the directory must hold the backups of one cluster only.
+func Resolve(name, cluster string) (string, error) {
+	if info, err := os.Stat(name); name == Stdin || err != nil || !info.IsDir() {
+		return name, nil
+	}
+	files, err := listDated(name)
+	files = slices.DeleteFunc(files, func(f dated) bool {
+		return f.incomplete || f.partial || cluster != "" && f.prefix != prefixOf(cluster)
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case len(files) == 0:
+		return "", fmt.Errorf("%s is a directory without a complete backup of backup --dir: name a file", name)
+	case slices.ContainsFunc(files, func(f dated) bool { return f.prefix != files[0].prefix }):
+		return "", fmt.Errorf("%s holds backups of several clusters: name a file, or give --cluster", name)
+	}
+	return files[0].path, nil
+}
+
+// Incomplete reports whether a backup's name says that it may lack data.
+func Incomplete(name string) bool { return strings.Contains(filepath.Base(name), incomplete+".backup") }

@@ -1,0 +1,110 @@
+// Package backupfile writes, finds and opens backup files: their encryption with age, their compression, and the dated
+// names and retention in a directory of backups.
+//
+// A file gets its final name only after it has been synced, read back and verified. The package never contacts a node,
+// and removes only files whose names it would have chosen itself.
+package backupfile
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"filippo.io/age"
+)
+
+const (
+	bufferSize = 256 << 10
+	partial    = ".partial"
+)
+
+// Output is a backup that is being written.
+type Output struct {
+	*bufio.Writer
+	encrypter io.WriteCloser // nil without recipients
+	fileKey   []byte         // the key of this one encrypted file
+	file      *os.File       // nil for a stream
+	name      string
+}
+
+// Stream returns an output that writes to w.
+func Stream(w io.Writer, to Recipients) (*Output, error) {
+	o := &Output{}
+	return o, o.begin(w, to)
+}
+
+// Create returns an output that writes a new file. The file has a temporary name until End.
+func Create(name string, to Recipients) (*Output, error) {
+	if _, err := os.Lstat(name); err == nil {
+		return nil, fmt.Errorf("-o %s: the file exists, name another one", name)
+	}
+	f, err := os.OpenFile(name+partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, os.ErrExist) {
+		return nil, fmt.Errorf("%s%s exists, from a backup that is running or was interrupted: remove it, or name another file with -o", name, partial)
+	}
+	if err != nil {
+		return nil, err
+	}
+	o := &Output{file: f, name: name}
+	if err := o.begin(f, to); err != nil {
+		return nil, errors.Join(err, f.Close(), os.Remove(name+partial))
+	}
+	return o, nil
+}
+
+func (o *Output) begin(w io.Writer, to Recipients) (err error) {
+	if len(to) > 0 {
+		all := append([]age.Recipient{keyCapture{to[0], &o.fileKey}}, to[1:]...)
+		if o.encrypter, err = age.Encrypt(w, all...); err != nil {
+			return fmt.Errorf("encrypt the backup: %w", err)
+		}
+		w = o.encrypter
+	}
+	o.Writer = bufio.NewWriterSize(w, bufferSize)
+	return nil
+}
+
+// End finishes the backup. If err is nil, it syncs and verifies the file and gives it its final name. Otherwise, or if
+// that fails, it removes the file.
+func (o *Output) End(ctx context.Context, err error) error {
+	if err == nil {
+		err = o.Flush()
+	}
+	if err == nil && o.encrypter != nil {
+		err = o.encrypter.Close()
+	}
+	if o.file == nil {
+		return err
+	}
+	if err == nil {
+		err = o.file.Sync()
+	}
+	if err = errors.Join(err, o.file.Close()); err == nil {
+		err = o.readBack(ctx)
+	}
+	if err == nil {
+		err = os.Rename(o.name+partial, o.name)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(o.name+partial))
+	}
+	if runtime.GOOS == "windows" {
+		return nil // Windows cannot sync a directory
+	}
+	dir, err := os.Open(filepath.Dir(o.name))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+func (o *Output) readBack(ctx context.Context) error {
+	in := Inputs{Identities: Identities{age.NewInjectedFileKeyIdentity(o.fileKey)}}
+	_, err := in.Scan(ctx, o.name+partial, Visitor{})
+	return err
+}

@@ -1,0 +1,69 @@
+package backupfile
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"rollcall/messages"
+	"rollcall/persistence"
+)
+
+// Part describes one node's part of a backup.
+type Part struct {
+	persistence.BackupHead
+	Users, Policies uint64
+	Bytes           int64
+}
+
+// Visitor receives the content of a backup. Each function may be nil.
+type Visitor struct {
+	User       func(persistence.Commit) // called for each piece of a large user
+	Revocation func(*messages.Revocation)
+	Row        func(*messages.Row)
+}
+
+// Scan reads a whole backup. It verifies all checksums and decodes every record, as a restore would.
+func Scan(ctx context.Context, backup io.Reader, v Visitor) (parts []Part, err error) {
+	r := persistence.NewBackupReader(backup)
+	for {
+		before := r.Count()
+		head, err := r.Next()
+		if errors.Is(err, io.EOF) {
+			return parts, nil
+		}
+		for err == nil {
+			var record persistence.BackupRecord
+			if record, err = r.Read(); err == nil {
+				err = errors.Join(v.visit(record), ctx.Err())
+			}
+		}
+		if err != io.EOF { //nolint:errorlint // only the bare value marks the verified end of a part
+			return nil, err
+		}
+		after := r.Count()
+		parts = append(parts, Part{head, after.Users - before.Users, after.Policies - before.Policies, after.Bytes - before.Bytes})
+	}
+}
+
+func (v Visitor) visit(record persistence.BackupRecord) error {
+	if user, ok, err := record.User(); ok {
+		if err == nil && v.User != nil {
+			v.User(user)
+		}
+		return err
+	}
+	if _, ok, err := record.Policy(); ok {
+		return err
+	}
+	return errors.Join(record.EachRow(func(row *messages.Row) {
+		if v.Row != nil {
+			v.Row(row)
+		}
+	}), record.EachRevocation(func(r *messages.Revocation) error {
+		if v.Revocation != nil {
+			v.Revocation(r)
+		}
+		return nil
+	}))
+}

@@ -1,0 +1,134 @@
+// Package reapply finds the erasures, revocations and deactivations that going back to a backup would undo, by comparing
+// the backup with newer data. It does no I/O.
+package reapply
+
+import (
+	"maps"
+	"slices"
+
+	"rollcall/internal/apikey"
+	"rollcall/internal/connectorstore"
+	"rollcall/internal/directories"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+)
+
+// Ledger collects from one or more backups what takes data or access away. Of several copies it keeps the newest.
+type Ledger struct {
+	erasures    map[presence.UserID]presence.Element // the markers
+	revocations map[string]*messages.Revocation
+	rows        map[string]accessRow // API keys and people's entries, by the row's key
+}
+
+// accessRow is a row that holds an API key or a person's entry.
+type accessRow struct {
+	*messages.Row                 // has only its version, unless the row denies access or deletes an entry
+	person        presence.UserID // zero if the row holds an API key
+	denies        bool            // the key is revoked, or the person is deactivated
+	deleted       bool            // the row deletes the person's entry
+}
+
+// NewLedger returns an empty ledger.
+func NewLedger() *Ledger {
+	return &Ledger{map[presence.UserID]presence.Element{}, map[string]*messages.Revocation{}, map[string]accessRow{}}
+}
+
+// AddUser notes the user's erasure, if there was one.
+func (l *Ledger) AddUser(c persistence.Commit) {
+	for _, e := range c.Elements {
+		if e.Key == presence.ErasedKey && e.Stamp.Compare(l.erasures[c.User].Stamp) > 0 {
+			l.erasures[c.User] = e
+		}
+	}
+}
+
+// AddRevocation notes a revocation or its lifting.
+func (l *Ledger) AddRevocation(r *messages.Revocation) {
+	if r.Replaces(l.revocations[r.Key()]) {
+		l.revocations[r.Key()] = r
+	}
+}
+
+// AddRow notes an API key or a person's entry, and ignores other rows.
+func (l *Ledger) AddRow(row *messages.Row) {
+	key, isKey := apikey.KeyOf(row)
+	person, isPerson := directories.PersonOf(row)
+	if !isKey && !isPerson {
+		return
+	}
+	if old, ok := l.rows[string(row.Key)]; ok && !row.Replaces(old.Row) {
+		return
+	}
+	next := accessRow{row, person, isKey && key.Revoked != 0 || directories.Deactivates(row), len(row.Value) == 0}
+	if !next.denies && !next.deleted {
+		next.Row = &messages.Row{Version: row.Version, Origin: row.Origin}
+	}
+	l.rows[string(row.Key)] = next
+}
+
+// Count says how much a restore applies again.
+type Count struct {
+	Erasures      int `json:"erasures"`
+	Revocations   int `json:"revocations"`
+	Keys          int `json:"keys"` // revoked API keys
+	Deactivations int `json:"deactivations"`
+}
+
+// Since returns the amendments that give a backup with the ledger old the erasures, revocations and deactivations of l.
+// Revocations that were lifted later are lifted too.
+func (l *Ledger) Since(old *Ledger) (a persistence.RestoreAmendments, count Count) {
+	a.Erasures = maps.Clone(l.erasures)
+	maps.DeleteFunc(a.Erasures, func(u presence.UserID, marker presence.Element) bool {
+		return marker.Stamp.Compare(old.erasures[u].Stamp) <= 0
+	})
+	count.Erasures = len(a.Erasures)
+	a.OmitRow = func(row *messages.Row) bool {
+		_, erased := a.Erasures[ownerOf(row)]
+		return erased
+	}
+	for key, r := range l.revocations {
+		if !r.Replaces(old.revocations[key]) {
+			continue
+		}
+		if a.Revocations = append(a.Revocations, r); !r.Lifted {
+			count.Revocations++
+		}
+	}
+	deactivated, before := l.deactivated(), old.deactivated()
+	for _, key := range slices.Sorted(maps.Keys(l.rows)) {
+		row := l.rows[key]
+		// A leaver has an inactive entry under one key, which counts only if the entry under the other key is deleted.
+		wanted := row.denies || row.deleted && deactivated[row.person]
+		if was, existed := old.rows[key]; wanted && (!existed || row.Replaces(was.Row)) {
+			if a.Rows = append(a.Rows, row.Row); row.person.MRI == "" && !was.denies {
+				count.Keys++
+			}
+		}
+	}
+	maps.DeleteFunc(deactivated, func(u presence.UserID, _ bool) bool { return before[u] })
+	count.Deactivations = len(deactivated)
+	return a, count
+}
+
+func (l *Ledger) deactivated() map[presence.UserID]bool {
+	people := map[presence.UserID]bool{}
+	for _, row := range l.rows {
+		if row.denies && row.person.MRI != "" {
+			people[row.person] = true
+		}
+	}
+	return people
+}
+
+// ownerOf returns the user whose data a row holds, or the zero value.
+func ownerOf(row *messages.Row) presence.UserID {
+	if u, ok := directories.UserOf(row); ok {
+		return u
+	}
+	if key, ok := apikey.KeyOf(row); ok && key.Check() == nil {
+		return key.Holder()
+	}
+	u, _ := connectorstore.OwnerOf(row)
+	return u
+}

@@ -1,0 +1,95 @@
+package backups
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/messages"
+	"rollcall/panics"
+	"rollcall/persistence"
+)
+
+// senderOf returns a sender whose part is content and whose writing then ends with failure.
+func senderOf(content []byte, failure error) (s *Sender, busy *atomic.Bool) {
+	busy = &atomic.Bool{}
+	return &Sender{
+		Panics: panics.New(slog.New(slog.DiscardHandler), func() {}, func(error) {}),
+		Reserve: func() (func(), error) {
+			if busy.Swap(true) {
+				return nil, messages.ErrOverloaded
+			}
+			return func() { busy.Store(false) }, nil
+		},
+		Write: func(_ context.Context, w io.Writer, _, _ int) error {
+			_, err := w.Write(content)
+			return errors.Join(err, failure)
+		},
+	}, busy
+}
+
+func TestPartArrivesWholeOrWithItsError(t *testing.T) {
+	for _, size := range []int{1, chunkSize, 2*chunkSize + 1} {
+		for _, failure := range []error{nil, errors.New("the disk fails")} {
+			want := bytes.Repeat([]byte("abc"), size)[:size]
+			s, busy := senderOf(want, failure)
+			var got []byte
+			var chunk Chunk
+			var err error
+			for err == nil && !chunk.Last {
+				chunk, err = s.Next(t.Context(), Request{Transfer: "a", Offset: int64(len(got))})
+				got = append(got, chunk.Data...)
+			}
+			if !errors.Is(err, failure) || !bytes.Equal(got, want) || busy.Load() {
+				t.Errorf("%d of %d bytes, error %v, want %v; still reserved: %t", len(got), size, err, failure, busy.Load())
+			}
+		}
+	}
+}
+
+func TestUnfinishedTransferReleasesTheStore(t *testing.T) {
+	for name, end := range map[string]func(*Sender){
+		"silence":      func(*Sender) { time.Sleep(idleTimeout + time.Second) },
+		"cancellation": func(s *Sender) { _, _ = s.Next(context.Background(), Request{Transfer: "a", Cancel: true}) },
+		"a lost chunk": func(s *Sender) { _, _ = s.Next(context.Background(), Request{Transfer: "a"}) },
+		"shutdown":     (*Sender).Close,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, busy := senderOf(make([]byte, 3*chunkSize), nil)
+			_, errFirst := s.Next(t.Context(), Request{Transfer: "a"})
+			if _, err := s.Next(t.Context(), Request{Transfer: "b"}); errFirst != nil || !errors.Is(err, messages.ErrOverloaded) {
+				t.Errorf("the first transfer: %v; a second one: %v", errFirst, err)
+			}
+			if end(s); busy.Load() {
+				t.Errorf("after %s the store is still reserved", name)
+			}
+			if _, err := s.Next(t.Context(), Request{Transfer: "a", Offset: chunkSize}); err == nil {
+				t.Errorf("after %s the transfer goes on", name)
+			}
+		})
+	}
+}
+
+func TestLastBackupNeverGoesBackOrIntoTheFuture(t *testing.T) {
+	disk, err := persistence.Open(persistence.Config{Dir: t.TempDir(), Ballast: -1, NoSync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = disk.Close() }()
+	now := time.Date(2030, 1, 31, 2, 0, 0, 0, time.UTC)
+	hourAgo := now.Add(-time.Hour)
+	for _, step := range [][2]time.Time{{{}, {}}, {hourAgo, hourAgo}, {now.AddDate(0, 0, -1), hourAgo}, {now.AddDate(1, 0, 0), now}} {
+		last, err := LoadLast(disk, func() time.Time { return now }, prometheus.NewRegistry())
+		if err = errors.Join(err, last.Record(t.Context(), step[0])); err != nil || !last.Time().Equal(step[1]) {
+			t.Errorf("after %v: %v, %v; want %v", step[0], last.Time(), err, step[1])
+		}
+	}
+}
