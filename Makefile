@@ -92,7 +92,7 @@ e2e: ## the browser tests of the page, in headless Chromium
 	@$(STEP) e2e tools/e2e
 
 .PHONY: page
-page: sdk/node_modules/.package-lock.json ## after a change to web/src or sdk/src: bundle the page into web/assets/app.js, which is committed
+page: sdk/node_modules/.package-lock.json ## after a change to web/src or sdk/src: bundle the page and the admin page; the bundles are committed
 	@$(STEP) page tools/page
 
 .PHONY: page-check

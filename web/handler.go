@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-//go:embed assets
+//go:embed assets admin
 var files embed.FS
 
 // policy is the page's Content-Security-Policy. It allows only the page's own files and connections to its own node.
@@ -25,9 +25,14 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 	"manifest-src 'self'; worker-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types worker"
 
+// adminPolicy is the admin page's Content-Security-Policy. That page has no worker, manifest or photos.
+const adminPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+
 // atRoot maps the files that are not served below /assets/ to their paths. A service worker controls only the pages
 // below its own folder.
 var atRoot = map[string]string{
+	"admin/index.html":            "/",
 	"assets/index.html":           "/",
 	"assets/sw.js":                "/sw.js",
 	"assets/manifest.webmanifest": "/manifest.webmanifest",
@@ -43,10 +48,17 @@ type asset struct {
 
 // Handler serves the page at / and its files below /assets/. It answers 404 for other paths, and 405 for methods other
 // than GET and HEAD. Browsers must revalidate each file (no-cache), and get 304 if it is unchanged.
-func Handler() http.Handler {
-	assets := load()
+func Handler() http.Handler { return serve(load("assets"), policy) }
+
+// AdminHandler is like Handler for the admin page. The page calls the admin API, so it belongs on the admin listener.
+func AdminHandler() http.Handler { return serve(adminAssets(), adminPolicy) }
+
+// adminAssets returns the admin page's own files, and those that it shares with the other page.
+func adminAssets() map[string]asset { return load("admin", "assets/style.css", "assets/icon.svg") }
+
+func serve(assets map[string]asset, policy string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		protect(w.Header())
+		protect(w.Header(), policy)
 		a, ok := assets[r.URL.Path]
 		switch {
 		case !ok:
@@ -62,7 +74,7 @@ func Handler() http.Handler {
 	})
 }
 
-func protect(h http.Header) {
+func protect(h http.Header, policy string) {
 	h.Set("Content-Security-Policy", policy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Frame-Options", "DENY")
@@ -84,10 +96,10 @@ var kinds = map[string]string{
 	".webmanifest": "application/manifest+json",
 }
 
-// load returns the embedded files, keyed by URL path.
-func load() map[string]asset {
+// load returns the embedded files in or at the given roots, keyed by URL path.
+func load(roots ...string) map[string]asset {
 	assets := map[string]asset{}
-	err := fs.WalkDir(files, "assets", func(name string, d fs.DirEntry, err error) error {
+	add := func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
@@ -97,11 +109,13 @@ func load() map[string]asset {
 		}
 		sum := sha256.Sum256(body)
 		a := asset{body: body, kind: kindOf(name), etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:12]) + `"`}
-		assets[cmp.Or(atRoot[name], "/"+name)] = a
+		assets[cmp.Or(atRoot[name], "/assets/"+path.Base(name))] = a
 		return nil
-	})
-	if err != nil {
-		panic(fmt.Sprintf("web: the embedded files cannot be read: %v", err)) // only a broken build can cause this
+	}
+	for _, root := range roots {
+		if err := fs.WalkDir(files, root, add); err != nil {
+			panic(fmt.Sprintf("web: the embedded files cannot be read: %v", err)) // only a broken build can cause this
+		}
 	}
 	return assets
 }

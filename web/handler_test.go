@@ -60,6 +60,23 @@ func TestEveryResponseHasSecurityHeaders(t *testing.T) {
 	}
 }
 
+func TestAdminPageServesOnlyItsOwnFiles(t *testing.T) {
+	for path, want := range map[string]int{
+		"/": 200, "/assets/admin.js": 200, "/assets/admin.css": 200, "/assets/style.css": 200, "/assets/icon.svg": 200,
+		"/assets/app.js": 404, "/sw.js": 404,
+	} {
+		w := httptest.NewRecorder()
+		web.AdminHandler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		if w.Code != want || w.Header().Get("X-Frame-Options") != "DENY" {
+			t.Errorf("%s: %d with %v, want %d and no framing", path, w.Code, w.Header(), want)
+		}
+		checkPolicy(t, path, w.Header().Get("Content-Security-Policy"))
+	}
+	if code := get(t, http.MethodGet, "/assets/admin.js", nil).Code; code != http.StatusNotFound {
+		t.Errorf("the users' page serves the admin page's script: %d", code)
+	}
+}
+
 func checkPolicy(t *testing.T, path, policy string) {
 	t.Helper()
 	for _, want := range []string{

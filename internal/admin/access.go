@@ -30,7 +30,8 @@ var (
 	errAdminMissing  = &messages.Error{Code: "token_missing", Text: "this needs the node's admin token: give --admin-token-file, or send it as a bearer token"}
 	errAdminInvalid  = &messages.Error{Code: "token_invalid", Text: "the token is not in the node's --admin-token-file"}
 	errAdminWebhook  = messages.ErrForbidden.With("the admin listener is not a receiver of notifications")
-	errAdminPage     = messages.ErrForbidden.With("the admin listener takes no requests from web pages")
+	errAdminPage     = messages.ErrForbidden.With("the admin listener takes no requests from web pages other than its own")
+	errPageNoTokens  = messages.ErrForbidden.With("the node has no --admin-token-file, and the admin page needs a token from that file")
 	errAdminBrowser  = messages.ErrForbidden.With("a browser needs the admin token, unless its user opens a loopback address such as http://127.0.0.1:8081")
 	errAdminHost     = messages.ErrForbidden.With("the Host header is not a name of this machine: use 127.0.0.1 or localhost, or send the admin token")
 )
@@ -104,7 +105,7 @@ func admitOperator(r *http.Request, route string, tokens []string, machine strin
 		return roles.Caller{}, errAdminWebhook
 	case route == "", needed == roles.Anyone:
 		return roles.Caller{}, nil
-	case sender.CrossSite(r): // refused even with a valid token, because a proxy may have added it
+	case sender.CrossSite(r) && !sender.OwnPage(r): // refused even with a valid bearer token, because a proxy may have added it
 		return roles.Caller{}, errAdminPage
 	}
 	caller, err := identify(r, route, tokens, machine)
@@ -118,8 +119,11 @@ func admitOperator(r *http.Request, route string, tokens []string, machine strin
 // Otherwise a help desk that comes through a tunnel would gain full rights when its token is removed.
 func identify(r *http.Request, route string, tokens []string, machine string) (roles.Caller, error) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	bearer := strings.EqualFold(scheme, "Bearer")
-	if token = strings.TrimSpace(token); bearer && token != "" && len(tokens) > 0 {
+	bearer, page := strings.EqualFold(scheme, "Bearer"), sender.OwnPage(r)
+	if page && len(tokens) == 0 {
+		return roles.Caller{}, errPageNoTokens
+	}
+	if token = strings.TrimSpace(token); page || bearer && token != "" && len(tokens) > 0 {
 		if caller, ok := roles.Find(tokens, token); ok {
 			return caller, nil
 		}

@@ -105,6 +105,40 @@ func TestWebPagesCannotUseTheAdminListener(t *testing.T) {
 	}
 }
 
+func TestOnlyTheAdminPageMaySendAnOrigin(t *testing.T) {
+	const own, other = "http://n1:8081", "https://site.example"
+	tokens := []string{"token"}
+	for name, c := range map[string]struct {
+		sent, origin, site, purpose string
+		tokens                      []string
+		want                        error
+	}{
+		"the page":                          {"Page token", own, "same-origin", "", tokens, nil},
+		"the page on plain HTTP":            {"Page token", own, "", "", tokens, nil},
+		"its GET on plain HTTP":             {"Page token", "", "", "", tokens, nil},
+		"a proxy that rewrites Host":        {"Page token", other, "same-origin", "", tokens, nil},
+		"a token that a proxy has added":    {"Bearer token", own, "same-origin", "", tokens, errAdminPage},
+		"a rebound page with a guess":       {"Page guess", own, "", "", tokens, errAdminInvalid},
+		"a rebound page with no token":      {"Page", own, "", "", tokens, errAdminInvalid},
+		"a node without tokens":             {"Page token", own, "", "", nil, errPageNoTokens},
+		"another site":                      {"Page token", other, "cross-site", "", tokens, errAdminPage},
+		"another site on plain HTTP":        {"Page token", other, "", "", tokens, errAdminPage},
+		"a sandbox":                         {"Page token", "null", "", "", tokens, errAdminPage},
+		"a page at another port":            {"Page token", "http://n1:8080", "same-site", "", tokens, errAdminPage},
+		"a prefetch from the page's origin": {"Page token", "", "same-origin", "prefetch", tokens, errAdminPage},
+	} {
+		for _, route := range guardedRoutes {
+			ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv6loopback})
+			r := httptest.NewRequestWithContext(ctx, http.MethodPost, own, nil)
+			r.RemoteAddr = "[::1]:1"
+			r.Header = http.Header{"Authorization": {c.sent}, "Origin": {c.origin}, "Sec-Fetch-Site": {c.site}, "Sec-Purpose": {c.purpose}}
+			if _, err := admitOperator(r, route, c.tokens, "n1"); err != c.want { //nolint:errorlint // errors.Is takes all errors of one code as equal
+				t.Errorf("%s, %s: %v, want %v", name, route, err, c.want)
+			}
+		}
+	}
+}
+
 func TestScriptsCanUseTheAdminListener(t *testing.T) {
 	for program, header := range map[string]http.Header{
 		"curl":       {"User-Agent": {"curl/8.5.0"}},

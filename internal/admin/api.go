@@ -32,6 +32,7 @@ import (
 	"rollcall/internal/unread"
 	"rollcall/messages"
 	"rollcall/panics"
+	"rollcall/web"
 )
 
 // Config holds the parts of a node that the API uses.
@@ -113,6 +114,9 @@ func (a *API) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(a.config.Registry, promhttp.HandlerOpts{}))
 	a.AddHealthRoutes(mux)
+	page := web.AdminHandler()
+	mux.Handle("GET /{$}", page)
+	mux.Handle("GET /assets/", page)
 	mux.Handle("/admin/v1/tenants/", a.policies)
 	mux.HandleFunc("GET /v1/time", a.front.ServeTime)
 	mux.HandleFunc("GET /admin/v1/cluster", accepts(a.cluster, "of", "tenant"))

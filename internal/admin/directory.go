@@ -74,6 +74,7 @@ func routeDirectory(mux *http.ServeMux, a *API) {
 	mux.HandleFunc("POST /admin/v1/directory/sync", withQuery(a, d.syncLDAP))
 	mux.HandleFunc("GET /admin/v1/directory", withQuery(a, d.directoryStatus))
 	mux.HandleFunc("PUT /admin/v1/directory", withQuery(a, d.switchDirectory))
+	mux.HandleFunc("GET /admin/v1/directory/search", withQuery(a, d.search))
 	mux.HandleFunc("GET /admin/v1/directory/people", withQuery(a, d.showPerson))
 	mux.HandleFunc("DELETE /admin/v1/directory/people", withQuery(a, d.removePerson))
 	mux.HandleFunc("POST /admin/v1/directory/import", func(w http.ResponseWriter, r *http.Request) { d.importFile(w, a.newQuery(r)) })

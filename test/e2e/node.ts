@@ -47,9 +47,14 @@ export class Node {
     throw new Error(`the node is not ready after ${START_TIME} ms:\n${this.output}`);
   }
 
+  /** The URL of the admin listener. */
+  get admin(): string {
+    return `http://${this.args[this.args.indexOf('--admin-listen') + 1]}`;
+  }
+
   /** Runs a command of the program against this node, and returns its output. */
   async command(...args: string[]): Promise<string> {
-    const env = { ...process.env, ROLLCALL_ADMIN: `http://${this.args[this.args.indexOf('--admin-listen') + 1]}` };
+    const env = { ...process.env, ROLLCALL_ADMIN: this.admin };
     return (await promisify(execFile)(process.env.ROLLCALL_NODE!, args, { env })).stdout.trim();
   }
 
@@ -59,6 +64,11 @@ export class Node {
     const lines = people.map(({ id, name, title }) => [id, name, title].map((cell) => `"${cell.replaceAll('"', '""')}"`).join());
     await writeFile(file, ['objectId,displayName,jobTitle', ...lines].join('\n'));
     await this.command('directory', 'import', file);
+  }
+
+  /** Freezes or thaws the process. While it is frozen, its ports stay open and nothing answers. */
+  setFrozen(frozen: boolean): void {
+    this.child!.kill(frozen ? 'SIGSTOP' : 'SIGCONT');
   }
 
   /** SIGKILL: nothing is written, nobody is told. */

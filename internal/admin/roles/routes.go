@@ -7,6 +7,8 @@ import (
 
 // routes holds the role that a route needs, by the route's pattern. A route that is not listed needs Full.
 var routes = map[string]Role{
+	"GET /{$}":              Anyone, // the admin page's files, which contain no data
+	"GET /assets/":          Anyone,
 	"GET /metrics":          Anyone,
 	"/livez":                Anyone,
 	"/readyz":               Anyone,
@@ -26,6 +28,7 @@ var routes = map[string]Role{
 	"GET /admin/v1/revocations":      HelpDesk,
 	"GET /admin/v1/directory":        HelpDesk,
 	"GET /admin/v1/directory/people": HelpDesk,
+	"GET /admin/v1/directory/search": HelpDesk,
 	"GET /admin/v1/connectors":       HelpDesk,
 	"GET /admin/v1/policy":           HelpDesk,
 	"POST /admin/v1/token":           HelpDesk,

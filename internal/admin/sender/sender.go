@@ -16,12 +16,29 @@ import (
 // subscriber chooses the URL of such a request, but no header.
 func Webhook(r *http.Request) bool { return r.UserAgent() == "rollcall" }
 
-// CrossSite reports whether a browser marks the request as caused by a page or as a prefetch. The admin listener's own
-// pages have only links, which send no Origin. Unlike http.CrossOriginProtection it also covers GET, because a GET can
-// start a backup or a profile.
+// CrossSite reports whether a browser marks the request as caused by a page or as a prefetch. Unlike
+// http.CrossOriginProtection it also covers GET, because a GET can start a backup or a profile, and any Origin, because a
+// page can reach the listener under its own name by DNS rebinding.
 func CrossSite(r *http.Request) bool {
 	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Purpose") != "" ||
 		!slices.Contains([]string{"", "none", "same-origin"}, r.Header.Get("Sec-Fetch-Site"))
+}
+
+// PageScheme is the scheme with which the admin page sends its token in the Authorization header. Neither a browser nor
+// a proxy adds such a header by itself, so a valid token in it shows that the sending script has the token.
+const PageScheme = "Page"
+
+// OwnPage reports whether the request uses PageScheme and comes from a page of the listener's own origin. The caller
+// must still check the token, which a page that uses DNS rebinding does not have.
+func OwnPage(r *http.Request) bool {
+	scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, PageScheme) || r.Header.Get("Sec-Purpose") != "" {
+		return false
+	}
+	if site := r.Header.Get("Sec-Fetch-Site"); site != "" { // unlike Host, a proxy does not rewrite it
+		return site == "same-origin"
+	}
+	return slices.Contains([]string{"", "http://" + r.Host, "https://" + r.Host}, r.Header.Get("Origin"))
 }
 
 // Browser reports whether a browser has sent the request, to whatever address.

@@ -70,8 +70,8 @@ func expectEqual(t *testing.T, what string, described, actual []string) {
 	}
 }
 
-// foreignRoutes are the page and those that only it uses, Microsoft Graph's API and Go's profiler.
-var foreignRoutes = regexp.MustCompile(`^/$|/session/|/dev/company$|^/v1\.0/|^/beta/|^/scim/|^/debug/pprof/`)
+// foreignRoutes are the pages and those that only they use, Microsoft Graph's API and Go's profiler.
+var foreignRoutes = regexp.MustCompile(`^/$|^GET /\{\$\}$|^GET /assets/$|/session/|/dev/company$|^/v1\.0/|^/beta/|^/scim/|^/debug/pprof/`)
 
 func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
 	norace.Only(t)

@@ -261,6 +261,7 @@ func operatorRoutes(c *client) {
 	c.call(200, "operator", "POST /admin/v1/directory/import?dryRun=false&groups=auto&column=title%3DRole", "Email,Role,Team\nzoe@example.com,Cook,Canteen\n")
 	for _, request := range []string{
 		"GET /admin/v1/directory", "GET /admin/v1/directory/export?separator=semicolon",
+		"GET /admin/v1/directory/search?text=zoe&limit=5", "GET /admin/v1/directory/search?users=zoe@example.com",
 		"GET /admin/v1/directory/people?user=zoe@example.com", "DELETE /admin/v1/directory/people?user=zoe@example.com",
 	} {
 		c.call(200, "operator", request, "")

@@ -24,7 +24,15 @@ function apply(): void {
 }
 
 apply();
-language.subscribe(apply);
+const stopFollowing = language.subscribe(apply);
+
+/** Replaces the texts for good, whatever the browser's language. It is for a page that exists only in English. */
+export function fixEnglish(fixed: Texts): void {
+  stopFollowing();
+  texts = fixed;
+  if (!locale.startsWith('en')) locale = 'en-GB'; // has a 24-hour clock, as most other languages do
+  document.documentElement.lang = 'en';
+}
 
 export type TextName = keyof Texts;
 

@@ -22,8 +22,16 @@ function changesOf(entries: Transition[]): Transition[] {
   return lasting.filter(({ availability, activity, gap }, i) => gap || availability !== lasting[i - 1]?.availability || activity !== lasting[i - 1]?.activity);
 }
 
-/** `at` is the picked moment, or undefined for now. */
-export function Timeline({ explanation, at, onPick }: { explanation: Explanation; at?: number; onPick(at?: number): void }) {
+interface Props {
+  explanation: Explanation;
+  /** The picked moment, or undefined for now. */
+  at?: number;
+  /** Returns the text for the cause of a change. */
+  causeOf?(change: Transition): string;
+  onPick(at?: number): void;
+}
+
+export function Timeline({ explanation, at, causeOf = ({ kind }) => optional(`cause_${kind}`), onPick }: Props) {
   const [changes, retention] = [changesOf(explanation.history.entries), lengthOf(explanation.history.retention)];
   const ahead = useMemo(() => Date.parse(explanation.now) - Date.now(), [explanation]);
   const [oldest, setOldest] = useState(false); // the picked moment was moved up to the start of the history
@@ -61,7 +69,7 @@ export function Timeline({ explanation, at, onPick }: { explanation: Explanation
           <label key={i}>
             <input type="radio" name="moment" class="unseen" checked={change === current} onChange={() => pick(Date.parse(change.at))} />
             <Sign presence={change} /><span>{statusText(change)}</span><time class="muted small" dateTime={change.at}>{when(change.at)}</time>
-            <span class="muted small cause">{change.gap ? t('historyGap') : optional(`cause_${change.kind}`)}</span>
+            <span class="muted small cause">{change.gap ? t('historyGap') : causeOf(change)}</span>
           </label>
         )).reverse()}
       </div>

@@ -324,6 +324,19 @@ paths:
       <<: *admin
       parameters: [{name: enabled, in: query, required: true, schema: *boolean}, *tenant]
       responses: *directoryStatus
+  /admin/v1/directory/search:
+    get:
+      operationId: searchDirectory
+      summary: Find people, including deactivated ones. Without a tenant, all directories are searched.
+      <<: *admin
+      parameters:
+        - {name: text, in: query, description: "The beginnings of words in a person's entry. An exact id or sign-in name also finds a user who has had a presence but has no entry.", schema: *string}
+        - {name: users, in: query, description: "Instead of text: users whose entries are wanted, separated by commas.", schema: *string}
+        - {name: limit, in: query, description: The default is 100., schema: {type: integer, minimum: 1, maximum: 1000}}
+        - *tenant
+      responses:
+        "200": {description: The people., content: {application/json: {schema: {$ref: "#/components/schemas/SearchReport"}}}}
+        default: *error
   /admin/v1/directory/people:
     get:
       operationId: showDirectoryPerson

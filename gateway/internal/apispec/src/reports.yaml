@@ -413,6 +413,17 @@ components:
       properties: {user: *string, name: *string, givenName: *string, familyName: *string, mail: *string, addresses: *strings, userName: *string,
         title: *string, department: *string, phone: *string, office: *string, timeZone: *string, active: *bool, hasPhoto: *bool, source: *string,
         externalId: *string, groups: *strings}
+    SearchReport:
+      type: object
+      required: [total, people]
+      properties:
+        total: *int
+        people: {type: array, items: {$ref: "#/components/schemas/FoundPerson"}}
+        warnings: *strings
+    FoundPerson:
+      type: object
+      required: [user]
+      properties: {user: *string, name: *string, mail: *string, title: *string, department: *string, deactivated: *bool}
     ImportReport:
       type: object
       required: [tenant, dryRun, layout, people, added, updated, unchanged, deactivated, removed, managed, skipped, missing, missingNames,

@@ -1,0 +1,98 @@
+// Requests to the admin API, and the session whose token they carry.
+
+import { useEffect, useState } from 'preact/hooks';
+import { Store } from '../store.js';
+import type { Operator, Role } from './reports.js';
+
+const TOKEN_KEY = 'rollcall.adminToken';
+const TIMEOUT = 15_000; // ms; a node itself waits only 3 s for other members
+const roles: Role[] = ['read', 'helpdesk', 'full'];
+
+/** The node has refused a request. */
+export class Refusal extends Error {
+  constructor(readonly status: number, message: string) {
+    super(message);
+  }
+}
+
+export interface Session {
+  token?: string;
+  operator?: Operator;
+  /** Why the last session has ended, unless the operator signed out. */
+  ended?: string;
+}
+
+export const session = new Store<Session>({});
+
+export const hasRole = (role: Role): boolean => roles.indexOf(session.value.operator!.role) >= roles.indexOf(role);
+
+/** Calls `use` with the storage of this tab. If the browser refuses storage, a session lasts until the page is reloaded. */
+function withStorage<T>(use: (storage: Storage) => T): T | undefined {
+  try {
+    return use(sessionStorage);
+  } catch {
+    return undefined;
+  }
+}
+
+export const savedToken = (): string => withStorage((storage) => storage.getItem(TOKEN_KEY)) ?? '';
+
+export async function signIn(token: string): Promise<void> {
+  const operator = await request<Operator>('GET', 'whoami', {}, { token });
+  withStorage((storage) => storage.setItem(TOKEN_KEY, token));
+  session.set({ token, operator });
+}
+
+export function signOut(ended?: string): void {
+  withStorage((storage) => storage.removeItem(TOKEN_KEY));
+  session.set({ ended });
+}
+
+type Query = Record<string, string | number | boolean | undefined>;
+
+interface Options {
+  token?: string;
+  timeout?: number;
+}
+
+/** Sends a request, leaving out empty parameters. It throws a Refusal, or a plain Error if the node did not answer. */
+export async function request<T>(method: string, route: string, query: Query = {}, { token = session.value.token, timeout = TIMEOUT }: Options = {}): Promise<T> {
+  const parameters = new URLSearchParams(Object.entries(query).flatMap(([name, value]) => (value === undefined || value === '' ? [] : [[name, String(value)]])));
+  // The scheme "Page" tells the node that the page itself has the token, and that no proxy has added it.
+  // Under the page's own referrer policy, no-referrer, some browsers send "null" as the Origin.
+  const init: RequestInit = {
+    method, headers: { Authorization: `Page ${token}` }, referrerPolicy: 'same-origin', cache: 'no-store', signal: AbortSignal.timeout(timeout),
+  };
+  const response = await fetch(`admin/v1/${route}?${parameters}`, init).catch(() => undefined);
+  const body = await response?.json().catch(() => undefined);
+  if (response?.ok && body) return body;
+  if (!response || !body?.error) {
+    const status = response && !response.ok ? ` (HTTP status ${response.status})` : '';
+    throw new Error(`The node did not answer${status}.${method === 'GET' ? '' : ' It may have made the change all the same.'}`);
+  }
+  if (response.status === 401 && token === session.value.token) signOut('The node no longer accepts your token.');
+  throw new Refusal(response.status, body.error.message);
+}
+
+export interface Answer<T> {
+  value?: T;
+  error?: Error;
+  /** A request is in flight, so `value` and `error` belong to the one before. */
+  waiting: boolean;
+}
+
+/** Calls `read`, and again when `inputs` change. A failure drops the previous value, so that it cannot be taken for the new one. */
+export function useAnswer<T>(read: (signal: AbortSignal) => Promise<T>, inputs: unknown[]): Answer<T> {
+  const [answer, setAnswer] = useState<Answer<T>>({ waiting: true });
+  useEffect(() => {
+    const abort = new AbortController();
+    const { signal } = abort;
+    setAnswer((previous) => ({ ...previous, waiting: true }));
+    read(signal).then(
+      (value) => signal.aborted || setAnswer({ value, waiting: false }),
+      (error: Error) => signal.aborted || setAnswer({ error, waiting: false }),
+    );
+    return () => abort.abort();
+  }, inputs);
+  return answer;
+}

@@ -1,0 +1,69 @@
+// Polls the cluster's health, and turns the nodes' counters into samples for the plots.
+
+import { useEffect, useState } from 'preact/hooks';
+import { request } from '../api.js';
+import type { Figures, Health, Member } from '../reports.js';
+
+const INTERVAL = 2000;
+const TIMEOUT = 6000; // ms; the node answers within 2 s even if a member hangs
+const KEPT = 15 * 60_000;
+
+/** One node's load. A rate is undefined in the node's first sample, and the latencies are if it has delivered nothing. */
+export interface Load {
+  connections: number;
+  publishes?: number;
+  deliveries?: number;
+  p50Ms?: number;
+  p95Ms?: number;
+  p99Ms?: number;
+}
+
+export interface Sample {
+  time: number;
+  /** By node id. A node that gave no figures is absent. */
+  loads: Map<string, Load>;
+}
+
+export interface Watch {
+  /** The last report. It stays while the node does not answer. */
+  health?: Health;
+  failure?: { since: number; reason: string };
+  samples: Sample[];
+}
+
+export const nodeName = ({ name, id }: Member): string => name || id;
+
+function loadOf(now: Figures, before: Figures | undefined): Load {
+  const seconds = before ? (Date.parse(now.time) - Date.parse(before.time)) / 1000 : 0;
+  const rate = (counter: 'publishes' | 'deliveries') => (before && seconds > 0 ? (now[counter] - before[counter]) / seconds : undefined);
+  return { connections: now.connections, publishes: rate('publishes'), deliveries: rate('deliveries'), ...(now.latency.count > 0 && now.latency) };
+}
+
+function loadsOf(health: Health, previous: Health | undefined): Sample['loads'] {
+  const loads: Sample['loads'] = new Map();
+  for (const { id, started, figures } of health.nodes) {
+    const before = previous?.nodes.find((node) => node.id === id && node.started === started); // a restart resets the counters
+    if (figures) loads.set(id, loadOf(figures, before?.figures));
+  }
+  return loads;
+}
+
+async function advance(watch: Watch): Promise<Watch> {
+  const asked = Date.now();
+  const withSample = (loads: Sample['loads']) => [...watch.samples.filter(({ time }) => time > asked - KEPT), { time: Date.now(), loads }];
+  try {
+    const health = await request<Health>('GET', 'health', {}, { timeout: TIMEOUT });
+    return { health, samples: withSample(loadsOf(health, watch.health)) };
+  } catch (error) {
+    return { health: watch.health, failure: { since: watch.failure?.since ?? asked, reason: (error as Error).message }, samples: withSample(new Map()) };
+  }
+}
+
+export function useWatch(): Watch {
+  const [watch, setWatch] = useState<Watch>({ samples: [] });
+  useEffect(() => {
+    const timer = setTimeout(() => advance(watch).then(setWatch), watch.samples.length ? INTERVAL : 0);
+    return () => clearTimeout(timer);
+  }, [watch]);
+  return watch;
+}

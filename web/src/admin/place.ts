@@ -1,0 +1,20 @@
+// The view and the person on display. They are in the address's fragment, so that a link leads to them.
+
+import { Store } from '../store.js';
+
+export interface Place {
+  view: string;
+  /** A user's full id, which begins with the tenant. */
+  user?: string;
+}
+
+function current(): Place {
+  const [view = '', query] = location.hash.slice(1).split('?');
+  const user = new URLSearchParams(query).get('user');
+  return { view, user: user?.includes('/') ? user : undefined };
+}
+
+export const place = new Store(current());
+addEventListener('hashchange', () => place.set(current()));
+
+export const linkToPerson = (user: string): string => `#people?${new URLSearchParams({ user })}`;

@@ -1,0 +1,35 @@
+// The texts that the admin page shares with the users' page, reworded to be about another person.
+
+import { en, type Texts } from '../language/en.js';
+
+export const aboutOthers: Texts = {
+  ...en,
+  youAreShown: 'Shown as “{status}”.',
+  youWereShown: 'At {time} shown as “{status}”.',
+  is_noSession: 'None of their devices is connected.',
+  was_noSession: 'None of their devices was connected.',
+  is_notAgreed: 'They have not agreed to share their status.',
+  was_notAgreed: 'They had not agreed to share their status.',
+  is_preferred: 'They chose this status.',
+  was_preferred: 'They had chosen that status.',
+  is_call: 'They are in a call.',
+  was_call: 'They were in a call.',
+  is_focus: 'Their calendar has focus time.',
+  was_focus: 'Their calendar had focus time.',
+  is_meeting: 'Their calendar has a meeting.',
+  was_meeting: 'Their calendar had a meeting.',
+  is_session: 'One of their devices or apps reports this.',
+  was_session: 'One of their devices or apps reported that.',
+  is_idle: 'They have not used any of their devices for a while.',
+  was_idle: 'They had not used any of their devices for a while.',
+  viewerSees: '{name} sees “{status}”.',
+  device_browser: 'Browser',
+  device_desktop: 'Computer',
+  device_phone: 'Phone',
+  source_calendar: 'Calendar',
+  source_preferred: 'Their choice',
+  source_location: 'Work location',
+  source_note: 'Note',
+  source_plan: 'Plan',
+  historyOff: 'This organisation keeps no history.',
+};
