@@ -19,6 +19,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,6 +56,8 @@ const (
 // Write creates the authority (ca.pem, ca-key.pem) and the gossip key (gossip.keys) in r.Dir, unless they exist. For
 // each node it then writes a subdirectory with all that the node needs: ca.pem, gossip.keys, and a new node.pem and
 // node-key.pem. Keys are readable only by their owner.
+//
+// A renewal leaves a node's ca.pem and gossip.keys as they are, because they may have been rotated since.
 func Write(r Request) error {
 	if err := r.validate(); err != nil {
 		return err
@@ -62,7 +65,11 @@ func Write(r Request) error {
 	if err := os.MkdirAll(r.Dir, 0o700); err != nil {
 		return fmt.Errorf("devca: %w", err)
 	}
+	renewal := exists(filepath.Join(r.Dir, "ca.pem"))
 	ca, key, err := r.authority()
+	if err == nil && renewal {
+		err = r.checkTrusted(ca)
+	}
 	if err != nil {
 		return err
 	}
@@ -71,11 +78,71 @@ func Write(r Request) error {
 		return err
 	}
 	for _, n := range r.Nodes {
-		if err := r.node(n, ca, key, gossip); err != nil {
+		if err := r.node(n, ca, key); err != nil {
+			return err
+		}
+		if path := filepath.Join(r.Dir, n.Name, "ca.pem"); !renewal || !exists(path) {
+			err = writePEM(path, "CERTIFICATE", ca.Raw, 0o644)
+		}
+		if path := filepath.Join(r.Dir, n.Name, "gossip.keys"); err == nil && !exists(path) {
+			err = write(path, gossip, 0o600)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// checkTrusted returns an error if a node's directory has a ca.pem that lacks the authority ca.
+func (r *Request) checkTrusted(ca *x509.Certificate) error {
+	for _, n := range r.Nodes {
+		path := filepath.Join(r.Dir, n.Name, "ca.pem")
+		trusted, err := readAuthorities(path)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return err
+		case !slices.ContainsFunc(trusted, ca.Equal):
+			return fmt.Errorf("devca: %s lacks the authority in %s, which may have been retired: "+
+				"use the directory of the current authority, or delete that file to return to this one", path, r.Dir)
+		}
+	}
+	return nil
+}
+
+// Created returns when the authority in dir was made. The error wraps fs.ErrNotExist if dir has no authority.
+func Created(dir string) (time.Time, error) {
+	list, err := readAuthorities(filepath.Join(dir, "ca.pem"))
+	if err != nil {
+		return time.Time{}, err
+	}
+	return list[0].NotBefore.Add(slack), nil
+}
+
+// readAuthorities returns the certificates in a PEM file. A file without any is an error.
+func readAuthorities(path string) (list []*x509.Certificate, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("devca: %w", err)
+	}
+	if text, err = saved.Text(text); err != nil {
+		return nil, fmt.Errorf("devca: %s %w", path, err)
+	}
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			list = append(list, cert)
+		}
+	}
+	if len(list) == 0 {
+		return nil, fmt.Errorf("devca: %s holds no certificate in PEM", path)
+	}
+	return list, nil
 }
 
 func (r *Request) validate() error {
@@ -181,7 +248,8 @@ func (r *Request) gossipKeys() ([]byte, error) {
 	return keys, write(path, keys, 0o600)
 }
 
-func (r *Request) node(n Node, ca *x509.Certificate, caKey *ecdsa.PrivateKey, gossip []byte) error {
+// node writes a new certificate and key into the node's directory.
+func (r *Request) node(n Node, ca *x509.Certificate, caKey *ecdsa.PrivateKey) error {
 	identity, err := url.Parse(Identity(r.Cluster))
 	if err != nil {
 		return fmt.Errorf("devca: cluster %q: %w", r.Cluster, err)
@@ -212,11 +280,7 @@ func (r *Request) node(n Node, ca *x509.Certificate, caKey *ecdsa.PrivateKey, go
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("devca: %w", err)
 	}
-	return errors.Join(
-		writePEM(filepath.Join(dir, "ca.pem"), "CERTIFICATE", ca.Raw, 0o644),
-		writePEM(filepath.Join(dir, "node.pem"), "CERTIFICATE", der, 0o644),
-		writeKey(filepath.Join(dir, "node-key.pem"), key),
-		write(filepath.Join(dir, "gossip.keys"), gossip, 0o600))
+	return errors.Join(writePEM(filepath.Join(dir, "node.pem"), "CERTIFICATE", der, 0o644), writeKey(filepath.Join(dir, "node-key.pem"), key))
 }
 
 func sign(cert, parent *x509.Certificate, public *ecdsa.PublicKey, key *ecdsa.PrivateKey) ([]byte, error) {

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/pem"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -132,5 +133,29 @@ func TestWriteRefusesInvalidInput(t *testing.T) {
 				t.Errorf("%v", err)
 			}
 		})
+	}
+}
+
+func TestARenewalBringsNothingRetiredBack(t *testing.T) {
+	r := Request{Dir: t.TempDir(), Cluster: "c", Now: time.Now(), Valid: time.Hour, Nodes: []Node{{Name: "a"}}}
+	successor := r
+	successor.Dir = t.TempDir()
+	if err := errors.Join(Write(r), Write(successor)); err != nil {
+		t.Fatal(err)
+	}
+	replace := func(name string, text []byte) {
+		if err := os.WriteFile(filepath.Join(r.Dir, "a", name), text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	keys, both := read(t, successor.Dir, "gossip.keys"), append(read(t, successor.Dir, "ca.pem"), read(t, r.Dir, "ca.pem")...)
+	replace("gossip.keys", keys)
+	replace("ca.pem", both)
+	if err := Write(r); err != nil || !bytes.Equal(read(t, r.Dir, "a", "gossip.keys"), keys) || !bytes.Equal(read(t, r.Dir, "a", "ca.pem"), both) {
+		t.Errorf("the renewal has failed or replaced the node's keys or authorities: %v", err)
+	}
+	replace("ca.pem", read(t, successor.Dir, "ca.pem"))
+	if err := Write(r); err == nil || !strings.Contains(err.Error(), "may have been retired") {
+		t.Errorf("a renewal with a retired authority: %v", err)
 	}
 }

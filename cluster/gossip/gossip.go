@@ -77,10 +77,11 @@ type Gossip struct {
 	stop    context.CancelFunc
 	working sync.WaitGroup
 
-	ending   sync.Mutex // held by Leave and Close
-	leaving  atomic.Bool
-	closed   bool
-	announce chan struct{} // semaphore that prevents concurrent calls of memberlist's UpdateNode
+	ending      sync.Mutex // held by Leave and Close
+	leaving     atomic.Bool
+	keysRefused atomic.Bool
+	closed      bool
+	announce    chan struct{} // semaphore that prevents concurrent calls of memberlist's UpdateNode
 }
 
 // Start opens the gossip port and returns. The search for the seeds continues in the background until one is reached.
@@ -307,9 +308,13 @@ func (g *Gossip) advertise(timeout time.Duration) error {
 
 func (g *Gossip) rereadKeys() {
 	defer g.panics.All("the gossip keys")
+	g.keys.others = func() []Peer {
+		return slices.DeleteFunc(g.roster.known(), func(p Peer) bool { return p.ID == g.config.Self.ID || !p.live() || p.Profile.Keys == "" })
+	}
 	last := ""
 	for g.pause(g.tuning.rereadKeys) {
 		err := g.keys.reload(g.config.Now())
+		g.keysRefused.Store(err != nil)
 		if err != nil && err.Error() != last {
 			g.config.Log.Error("reloading the gossip keys failed; keeping the previous keys", "error", err)
 		}
@@ -323,6 +328,9 @@ func (g *Gossip) rereadKeys() {
 		}
 	}
 }
+
+// KeysRefused reports whether the node keeps its previous keys because the key file is invalid or would cut it off.
+func (g *Gossip) KeysRefused() bool { return g.keysRefused.Load() }
 
 func (g *Gossip) refuse(from, reason, why string) {
 	g.metrics.refusals.WithLabelValues(reason).Inc()

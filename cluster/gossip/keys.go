@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
@@ -33,10 +34,13 @@ type keys struct {
 	file [][]byte             // the keys of the last valid version of the file
 	came map[string]time.Time // when each key was added to the ring; no entry for the keys present at the start
 	gone map[string]time.Time // when each key was first found missing from the file
+
+	used   map[string]bool // fingerprints of the keys with which this process has encrypted
+	others func() []Peer   // returns the other live members that report their keys
 }
 
 func openKeys(path string) (*keys, error) {
-	list, err := readKeys(path)
+	list, err := ReadKeys(path)
 	if err != nil {
 		return nil, err
 	}
@@ -44,21 +48,29 @@ func openKeys(path string) (*keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gossip: keys: %w", err)
 	}
-	return &keys{path: path, ring: ring, file: list, came: map[string]time.Time{}, gone: map[string]time.Time{}}, nil
+	return &keys{
+		path: path, ring: ring, file: list, came: map[string]time.Time{}, gone: map[string]time.Time{},
+		used: map[string]bool{}, others: func() []Peer { return nil },
+	}, nil
 }
 
 // CheckKeys returns the error that would keep a node from starting with the given key file, or nil.
 func CheckKeys(path string) error {
-	_, err := readKeys(path)
+	_, err := ReadKeys(path)
 	return err
 }
 
-// fingerprints returns the value of Profile.Keys: the first four bytes of each key's SHA-256, primary key first.
+// Fingerprint returns the name under which a key is shown: the first four bytes of its SHA-256, in hexadecimal.
+func Fingerprint(key []byte) string {
+	sum := sha256.Sum256(key)
+	return hex.EncodeToString(sum[:4])
+}
+
+// fingerprints returns the value of Profile.Keys, which has the primary key first.
 func (k *keys) fingerprints() string {
 	var list []string
 	for _, key := range k.ring.GetKeys() {
-		sum := sha256.Sum256(key)
-		list = append(list, hex.EncodeToString(sum[:4]))
+		list = append(list, Fingerprint(key))
 	}
 	slices.Sort(list[1:])
 	return strings.Join(list, ",")
@@ -66,7 +78,7 @@ func (k *keys) fingerprints() string {
 
 // reload reads the key file and moves the keyring towards it. If the file is invalid, its last valid version applies.
 func (k *keys) reload(now time.Time) error {
-	list, err := readKeys(k.path)
+	list, err := ReadKeys(k.path)
 	if err == nil {
 		k.file = list
 	}
@@ -75,7 +87,19 @@ func (k *keys) reload(now time.Time) error {
 
 // settle adds new keys to the ring at once, makes the file's first key the primary key after keyUseAfter, and drops
 // keys that have been missing from the file for keyDropAfter.
+//
+// It takes no step that would cut this node off from a live member. Such a step is tried again at the next call. It is
+// reported as an error only after keyDropAfter, because the members never get their files at the same moment.
 func (k *keys) settle(now time.Time) error {
+	others := k.others()
+	k.used[Fingerprint(k.ring.GetPrimaryKey())] = true
+	for _, key := range k.file {
+		name := Fingerprint(key)
+		retired := k.used[name] && !contains(k.ring.GetKeys(), key)
+		if retired && len(others) > 0 && len(lacking(others, name)) == len(others) {
+			return fmt.Errorf("gossip: %s has the retired key %s, which no other member accepts: put back the cluster's current file", k.path, name)
+		}
+	}
 	var errs []error
 	for _, key := range k.file {
 		if !contains(k.ring.GetKeys(), key) {
@@ -84,10 +108,27 @@ func (k *keys) settle(now time.Time) error {
 		}
 		delete(k.gone, string(key))
 	}
-	if first := k.file[0]; now.Sub(k.came[string(first)]) >= keyUseAfter {
+	var held error
+	first := k.file[0]
+	age := now.Sub(k.came[string(first)])
+	if deaf := lacking(others, Fingerprint(first)); len(deaf) > 0 && !bytes.Equal(first, k.ring.GetPrimaryKey()) {
+		held = fmt.Errorf("gossip: the first key in %s, %s, would cut this node off from %s, where it is not accepted",
+			k.path, Fingerprint(first), strings.Join(deaf, ", "))
+	} else if age >= keyUseAfter {
 		errs = append(errs, k.ring.UseKey(first))
 	}
-	var drop [][]byte
+	due := k.dueToDrop(now)
+	switch {
+	case held == nil:
+		errs = append(errs, k.dropUnused(due, others))
+	case age >= keyDropAfter:
+		errs = append(errs, held)
+	}
+	return errors.Join(errs...)
+}
+
+// dueToDrop returns the keys, other than the primary key, that have been missing from the file for keyDropAfter.
+func (k *keys) dueToDrop(now time.Time) (due [][]byte) {
 	for i, key := range k.ring.GetKeys() {
 		if contains(k.file, key) {
 			continue
@@ -96,10 +137,34 @@ func (k *keys) settle(now time.Time) error {
 			k.gone[string(key)] = now
 		}
 		if i > 0 && now.Sub(k.gone[string(key)]) >= keyDropAfter {
-			drop = append(drop, key)
+			due = append(due, key)
 		}
 	}
-	return errors.Join(append(errs, k.drop(drop))...)
+	return due
+}
+
+// dropUnused drops the keys in due with which no other member encrypts, and returns an error for the rest.
+func (k *keys) dropUnused(due [][]byte, others []Peer) error {
+	var errs []error
+	unused := slices.DeleteFunc(due, func(key []byte) bool {
+		i := slices.IndexFunc(others, func(p Peer) bool { return strings.HasPrefix(p.Profile.Keys, Fingerprint(key)) })
+		if i >= 0 {
+			errs = append(errs, fmt.Errorf("gossip: %s lacks the key %s, with which %s still encrypts",
+				k.path, Fingerprint(key), cmp.Or(others[i].Profile.Name, others[i].ID)))
+		}
+		return i >= 0
+	})
+	return errors.Join(append(errs, k.drop(unused))...)
+}
+
+// lacking returns the names of the members that cannot decrypt with the key that has the given fingerprint.
+func lacking(members []Peer, fingerprint string) (names []string) {
+	for _, p := range members {
+		if !slices.Contains(strings.Split(p.Profile.Keys, ","), fingerprint) {
+			names = append(names, cmp.Or(p.Profile.Name, p.ID))
+		}
+	}
+	return names
 }
 
 // drop removes keys from the ring. Unless a key is the last in the ring, memberlist's RemoveKey modifies a slice that
@@ -128,7 +193,8 @@ func contains(list [][]byte, key []byte) bool {
 	return slices.ContainsFunc(list, func(k []byte) bool { return bytes.Equal(k, key) })
 }
 
-func readKeys(path string) ([][]byte, error) {
+// ReadKeys returns the keys in a key file, the primary key first.
+func ReadKeys(path string) ([][]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("gossip: keys: %w", err)

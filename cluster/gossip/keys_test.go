@@ -110,3 +110,37 @@ func TestKeyringFollowsTheFile(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestKeysThatWouldCutTheNodeOffAreNotUsed(t *testing.T) {
+	a, b := newKey(t), newKey(t)
+	path := keyFile(t, "", a)
+	k, err := openKeys(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rawB, _ := base64.StdEncoding.DecodeString(b)
+	names := strings.NewReplacer("A", k.fingerprints(), "B", Fingerprint(rawB))
+	now := time.Now()
+	for _, step := range []struct {
+		file                 []string
+		other, ring, refusal string
+	}{
+		{[]string{b}, "A", "A,B", "would cut this node off from n2"},
+		{[]string{b}, "A,B", "B,A", "with which n2 still encrypts"},
+		{[]string{b}, "B,A", "B", ""},
+		{[]string{a}, "B", "B", "retired key A"},
+		{[]string{b, a}, "B", "B", "retired key A"},
+		{[]string{b}, "B", "B", ""},
+	} {
+		keyFile(t, path, step.file...)
+		k.others = func() []Peer { return []Peer{{Profile: Profile{Name: "n2", Keys: names.Replace(step.other)}}} }
+		for range 3 {
+			now = now.Add(keyDropAfter)
+			err = k.reload(now)
+		}
+		if k.fingerprints() != names.Replace(step.ring) || (err == nil) != (step.refusal == "") ||
+			err != nil && !strings.Contains(err.Error(), names.Replace(step.refusal)) {
+			t.Fatalf("beside a member with %s: the ring has %s, want %s; %v", step.other, k.fingerprints(), names.Replace(step.ring), err)
+		}
+	}
+}

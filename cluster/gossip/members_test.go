@@ -244,7 +244,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	if n := lists(); n != before {
 		t.Errorf("%d new lists while the keys changed", n-before)
 	}
-	if n := all[0].log.count("keeping the previous keys"); n != 1 {
+	if n := all[0].log.count("has no base64 key"); n != 1 {
 		t.Errorf("the bad file was told %d times, want once", n)
 	}
 	var refusals float64

@@ -33,11 +33,16 @@ type Credentials struct {
 
 	mu    sync.Mutex
 	tried [sha256.Size]byte // hash of the files at the last attempt to load them
+
+	waiting *material       // valid files that would cut the node off, which each Reload tries again; may be nil
+	members func() []string // returns the data addresses of the other live members; nil until the data port is open
+	refused atomic.Bool
 }
 
 type material struct {
 	authority       *x509.CertPool
 	authorityExpiry time.Time
+	root            *x509.Certificate // the authority that has signed the certificate
 	certificate     tls.Certificate
 }
 
@@ -63,8 +68,8 @@ func LoadCredentials(dir, cluster string, log *slog.Logger, now func() time.Time
 	return c, nil
 }
 
-// Reload reads the files again if they have changed. Invalid files are logged once, and the previous certificates stay
-// in use. Only new connections use the new certificates.
+// Reload reads the files again if they have changed. If they are invalid, or would cut the node off from a live member,
+// this is logged once and the previous certificates stay in use. Only new connections use the new certificates.
 func (c *Credentials) Reload() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,21 +77,32 @@ func (c *Credentials) Reload() {
 	if err != nil {
 		sum = sha256.Sum256([]byte(err.Error()))
 	}
-	if sum == c.tried {
+	changed := sum != c.tried
+	if !changed && c.waiting == nil {
 		return
 	}
-	c.tried = sum
-	var m *material
+	if changed {
+		c.tried, c.waiting = sum, nil
+		if err == nil {
+			c.waiting, err = c.parse(files)
+		}
+	}
 	if err == nil {
-		m, err = c.parse(files)
+		err = c.tryWithMembers(c.waiting)
 	}
-	if err != nil {
+	c.refused.Store(err != nil)
+	switch {
+	case err == nil:
+		c.current.Store(c.waiting)
+		c.log.Info("certificates read", "dir", c.dir, "expires", c.waiting.certificate.Leaf.NotAfter)
+		c.waiting = nil
+	case changed:
 		c.log.Error("reloading the certificates failed; keeping the previous ones", "err", err)
-		return
 	}
-	c.current.Store(m)
-	c.log.Info("certificates read", "dir", c.dir, "expires", m.certificate.Leaf.NotAfter)
 }
+
+// Refused reports whether the node keeps its previous certificates because the files are invalid or would cut it off.
+func (c *Credentials) Refused() bool { return c.refused.Load() }
 
 type secretFiles struct{ ca, node, key []byte }
 
@@ -145,7 +161,7 @@ func (c *Credentials) parse(f secretFiles) (*material, error) {
 		if err != nil {
 			return nil, fmt.Errorf("peers: node.pem in %s would be refused by other nodes: %w", c.dir, err)
 		}
-		m.authorityExpiry = authorityExpiry(chains)
+		m.authorityExpiry, m.root = authorityExpiry(chains), chains[0][len(chains[0])-1]
 	}
 	return m, nil
 }

@@ -140,6 +140,7 @@ func Start(c Config) (*Peers, error) {
 	p.metrics.register(c.Registerer)
 	if c.Credentials != nil {
 		c.Credentials.register(c.Registerer)
+		c.Credentials.setMembers(func() []string { return slices.Collect(maps.Keys(p.roster.Load().byAddr)) })
 	}
 	return p, nil
 }

@@ -43,14 +43,30 @@ func (c *Certs) run(out io.Writer, now time.Time) error {
 		name, hosts, _ := strings.Cut(n, "=")
 		r.Nodes = append(r.Nodes, devca.Node{Name: name, Hosts: parse.List(hosts)})
 	}
+	created, errCreated := devca.Created(c.Dir) // Write reports an authority that cannot be read
+	renewed := map[string]bool{}
+	for _, n := range r.Nodes {
+		_, err := os.Stat(filepath.Join(c.Dir, n.Name, "node.pem"))
+		renewed[n.Name] = err == nil && errCreated == nil
+	}
 	if err := devca.Write(r); err != nil {
 		return err
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s is the authority of cluster %s: keep ca-key.pem where no node is.\n", c.Dir, c.Cluster)
+	dir, _ := filepath.Abs(c.Dir) // cannot fail, because Write has used the working directory
+	if errCreated != nil {
+		fmt.Fprintf(&b, "Made a NEW authority for cluster %s in %s: keep ca-key.pem where no node is.\n", c.Cluster, dir)
+		b.WriteString("Nodes of an existing cluster do not trust it. To renew their certificates, give --dir the directory of their authority.\n")
+	} else {
+		fmt.Fprintf(&b, "Renewed with the authority of %s in %s.\n", created.UTC().Format(time.DateOnly), dir)
+	}
 	for _, n := range r.Nodes {
-		fmt.Fprintf(&b, "node %s: copy %s to it, --secrets names the copy; valid until %s\n",
-			n.Name, filepath.Join(c.Dir, n.Name), now.Add(c.Valid).UTC().Format(time.DateOnly))
+		folder, until := filepath.Join(c.Dir, n.Name), now.Add(c.Valid).UTC().Format(time.DateOnly)
+		if renewed[n.Name] {
+			fmt.Fprintf(&b, "node %s: copy only node.pem and node-key.pem from %s into its --secrets; valid until %s\n", n.Name, folder, until)
+		} else {
+			fmt.Fprintf(&b, "node %s: copy %s to it, --secrets names the copy; valid until %s\n", n.Name, folder, until)
+		}
 	}
 	_, err := io.WriteString(out, b.String())
 	return err

@@ -18,7 +18,7 @@ func TestCerts(t *testing.T) {
 	if err := c.run(&out, now); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"ca-key.pem", "node n1: copy " + filepath.Join(dir, "n1"), "2030-01-04"} {
+	for _, want := range []string{"NEW authority", "ca-key.pem", "node n1: copy " + filepath.Join(dir, "n1"), "2030-01-04"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in %q", want, out.String())
 		}
@@ -27,6 +27,11 @@ func TestCerts(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, "n2", name)); err != nil {
 			t.Error(err)
 		}
+	}
+	out.Reset()
+	if err := c.run(&out, now.AddDate(1, 0, 0)); err != nil || !strings.HasPrefix(out.String(), "Renewed with the authority of 2030-01-02") ||
+		!strings.Contains(out.String(), "node n1: copy only node.pem") {
+		t.Errorf("a renewal prints %q, %v", out.String(), err)
 	}
 	for want, c := range map[string]Certs{
 		"a-z 0-9":            {Dir: dir, Cluster: "A", Valid: time.Hour, Nodes: []string{"n"}},

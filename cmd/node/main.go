@@ -19,6 +19,7 @@ import (
 	"rollcall/cmd/node/internal/checkup"
 	"rollcall/cmd/node/internal/connectorcmd"
 	"rollcall/cmd/node/internal/policycmd"
+	"rollcall/cmd/node/internal/rotation"
 	"rollcall/cmd/serve"
 )
 
@@ -67,7 +68,8 @@ type commands struct {
 	Restore Restore `cmd:"" help:"Make a new data directory from backups."`
 	Check   Check   `cmd:"" help:"Verify a data directory or the stores of running nodes."`
 
-	Certs Certs `cmd:"" help:"Create nodes' certificates and gossip keys, and a certificate authority if there is none."`
+	Certs           Certs            `cmd:"" help:"Create nodes' certificates and gossip keys, and a certificate authority if there is none."`
+	RotateGossipKey rotation.Command `cmd:"" help:"Replace the gossip key of a running cluster. Each run takes one step and says what to do next."`
 
 	Loadtest   struct{}   `cmd:"" help:"Load-test a node or a cluster with simulated users."` // see runUnparsed
 	Completion Completion `cmd:"" help:"Print a shell's completion for rollcall."`

@@ -242,6 +242,15 @@ groups:
           summary: '{{ $labels.instance }} has refused its new configuration and would not start with it.'
           runbook: Run "rollcall config check", mend what it names, then "rollcall reload".
 
+      - alert: RollcallSecretsRefused
+        expr: rollcall_secrets_refused == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has refused its new {{ $labels.secret }}, and a restart would take it out of the cluster.'
+          runbook: Its log says why. Give all nodes matching files before you restart it.
+
       - alert: RollcallConnectorFailing
         expr: max by (job) (rollcall_connectors{state="failing"}) > 0
         for: 10m

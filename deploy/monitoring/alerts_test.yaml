@@ -68,6 +68,8 @@ tests:
         values: -3600+0x90
       - series: 'rollcall_config_last_reload_successful{job="ReloadFailed",instance="n1"}'
         values: 0x90
+      - series: 'rollcall_secrets_refused{job="SecretsRefused",instance="n1",secret="certificates"}'
+        values: 1x90
       - series: 'rollcall_build_info{job="VersionsDiffer",instance="n1",version="1"}'
         values: 1x90
       - series: 'rollcall_build_info{job="VersionsDiffer",instance="n2",version="2"}'
@@ -146,6 +148,9 @@ tests:
       - expr: count(ALERTS{alertname="RollcallReloadFailed",job="ReloadFailed",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallSecretsRefused",job="SecretsRefused",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
       - expr: count(ALERTS{alertname="RollcallConnectorFailing",job="ConnectorFailing",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
@@ -216,6 +221,8 @@ tests:
         values: 0x90
       - series: 'rollcall_config_last_reload_successful{job="presence",instance="n1"}'
         values: 1x90
+      - series: 'rollcall_secrets_refused{job="presence",instance="n1",secret="certificates"}'
+        values: 0x90
       - series: 'rollcall_connectors{job="presence",instance="n1",state="ok"}'
         values: 2x90
       - series: 'rollcall_connectors{job="presence",instance="n1",state="failing"}'

@@ -257,6 +257,10 @@ func (j *judgement) checkNode(n Node) {
 		j.add("latency", Degraded, `Look at the nodes' CPU and disks, and at "rollcall top". Add nodes if they are busy.`,
 			"In the last minute, 5 %% of the deliveries at %s took %.0f ms or longer.", n.Label(), l.P95MS)
 	}
+	if n.Figures.SecretsRefused {
+		j.add("configuration", Degraded, "Its log says why. Give all nodes matching files before you restart it.",
+			"%s keeps its previous certificates or gossip keys, because the files in its --secrets are invalid or would cut it off.", n.Label())
+	}
 	if n.Figures.ReloadRefused {
 		j.add("configuration", Degraded, `Run "rollcall config check" there, mend what it names, then run "rollcall reload".`,
 			"%s has refused its new configuration, and would not start with it.", n.Label())

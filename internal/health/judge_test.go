@@ -101,6 +101,7 @@ func TestVerdictAndReasons(t *testing.T) {
 		"slow":                {3, func(_ *View, f *Figures) { f.Latency.P95MS = 900 }, Degraded, "latency: .* 5 % .* n2 took 900 ms.*"},
 		"one slow":            {3, func(_ *View, f *Figures) { f.Latency = Latency{Count: 3, P95MS: 900} }, Well, ""},
 		"reload refused":      {3, func(_ *View, f *Figures) { f.ReloadRefused = true }, Degraded, "configuration: n2 has refused.*"},
+		"secrets refused":     {3, func(_ *View, f *Figures) { f.SecretsRefused = true }, Degraded, "configuration: n2 keeps its previous.*"},
 		"no backup":           {3, func(v *View, _ *Figures) { v.each(func(f *Figures) { f.LastBackup = time.Time{} }) }, Well, "backup: No backup.*"},
 		"backup known to one": {3, func(_ *View, f *Figures) { f.LastBackup = time.Time{} }, Well, ""},
 		"old backup":          {3, func(v *View, _ *Figures) { v.each(func(f *Figures) { f.LastBackup = noon.Add(-37 * time.Hour) }) }, Degraded, "backup: .* 37 hours old.*"},

@@ -82,14 +82,15 @@ type Node struct {
 
 // Figures is what a node reports about itself. Nodes of different releases exchange it, so JSON names must not change.
 type Figures struct {
-	Time          time.Time `json:"time"`               // according to the node's clock
-	Admin         string    `json:"admin,omitempty"`    // host:port of the admin listener
-	NotReady      string    `json:"notReady,omitempty"` // why the node should get no traffic
-	Draining      bool      `json:"draining"`
-	WantsToDrain  bool      `json:"wantsToDrain"`  // it is checking whether a drain is safe
-	ReloadRefused bool      `json:"reloadRefused"` // its configuration file has a mistake
-	Expect        int       `json:"expect"`
-	MinCopies     int       `json:"minCopies"`
+	Time           time.Time `json:"time"`               // according to the node's clock
+	Admin          string    `json:"admin,omitempty"`    // host:port of the admin listener
+	NotReady       string    `json:"notReady,omitempty"` // why the node should get no traffic
+	Draining       bool      `json:"draining"`
+	WantsToDrain   bool      `json:"wantsToDrain"`   // it is checking whether a drain is safe
+	ReloadRefused  bool      `json:"reloadRefused"`  // its configuration file has a mistake
+	SecretsRefused bool      `json:"secretsRefused"` // its certificates or gossip keys on disk are invalid or would cut it off
+	Expect         int       `json:"expect"`
+	MinCopies      int       `json:"minCopies"`
 
 	Connections int     `json:"connections"`
 	Publishes   int64   `json:"publishes"`  // total since the node started

@@ -149,9 +149,28 @@ func (n *Node) join(c *Config) error {
 		return fmt.Errorf("gateway: %w", err)
 	}
 	n.gossip.Store(m.gossip)
+	m.observeSecrets(n.registry)
 	c.Log.Info("member of a cluster", "cluster", m.name, "id", n.self.ID, "roles", topology.RoleNames(n.self.Roles),
 		"zone", n.self.Zone, "gossip", m.gossip.Addr(), "peer", m.peers.Addr(), "next", "--join "+m.gossip.Addr())
 	return nil
+}
+
+// observeSecrets registers the metric that shows whether the node refuses the files in its directory of secrets.
+func (m *membership) observeSecrets(r prometheus.Registerer) {
+	if m.credentials == nil {
+		return
+	}
+	for name, refused := range map[string]func() bool{"certificates": m.credentials.Refused, "gossip keys": m.gossip.KeysRefused} {
+		r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Namespace: "rollcall", Name: "secrets_refused", ConstLabels: prometheus.Labels{"secret": name},
+			Help: "1 while the node keeps its previous secrets, because the files are invalid or would cut it off. The log says why.",
+		}, func() float64 {
+			if refused() {
+				return 1
+			}
+			return 0
+		}))
+	}
 }
 
 // admit makes the admitted members the ones that this node works with.

@@ -17,6 +17,7 @@ config:
   log: json
 
 # Secret with ca.pem, node.pem, node-key.pem and gossip.keys of "rollcall certs", and admin-token.
+# Commands in the pods and the backup send the first token of admin-token, so give that one the role full.
 clusterSecret: rollcall
 # Secret of type kubernetes.io/tls. Without it, nodes serve plain HTTP, for use behind an ingress.
 tlsSecret: ""

@@ -83,11 +83,12 @@ func (m *Monitor) Figures(listed []health.Member) health.Figures {
 	c, all := &m.config, gather(m.config.Metrics)
 	f := health.Figures{
 		Time: c.Now().UTC(), Admin: c.Admin, Draining: c.Draining(), MinCopies: c.MinCopies, Issuers: c.Issuers(),
-		ReloadRefused: all.isZero("config_last_reload_successful"),
-		Connections:   int(all.value("connections")),
-		Publishes:     int64(all.value("publishes_total")),
-		Deliveries:    int64(all.value("deliveries_total")),
-		Latency:       m.window.latency(all.deliveries()),
+		ReloadRefused:  all.isZero("config_last_reload_successful"),
+		SecretsRefused: all.value("secrets_refused") != 0,
+		Connections:    int(all.value("connections")),
+		Publishes:      int64(all.value("publishes_total")),
+		Deliveries:     int64(all.value("deliveries_total")),
+		Latency:        m.window.latency(all.deliveries()),
 		Disk: health.Disk{
 			FreeBytes: int64(all.value("store_disk_free_bytes")), MinFreeBytes: int64(all.value("store_disk_min_free_bytes")),
 			Full: all.isZero("store_writable"), Slow: all.value("store_disk_slow") != 0,

@@ -210,11 +210,11 @@ components:
     HealthFigures:
       type: object
       description: What a node reports about itself. Publishes and deliveries are totals since it started.
-      required: [time, draining, wantsToDrain, reloadRefused, expect, minCopies, connections, publishes, deliveries, latency, table, unsettled,
+      required: [time, draining, wantsToDrain, reloadRefused, secretsRefused, expect, minCopies, connections, publishes, deliveries, latency, table, unsettled,
         moving, keptForOthers, disk, clockAheadMs]
       properties:
         <<: {time: *time, admin: *string, notReady: *string, draining: *bool, wantsToDrain: *bool, reloadRefused: *bool, expect: *int,
-          minCopies: *int, connections: *int, publishes: *long, deliveries: *long, table: *string, unsettled: *int, moving: *int,
+          secretsRefused: *bool, minCopies: *int, connections: *int, publishes: *long, deliveries: *long, table: *string, unsettled: *int, moving: *int,
           keptForOthers: *int, clockAheadMs: *long, lastBackup: *time, remembersSince: *time}
         latency: {$ref: "#/components/schemas/HealthLatency"}
         disk: {$ref: "#/components/schemas/HealthDisk"}
