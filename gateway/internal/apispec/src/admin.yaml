@@ -54,7 +54,7 @@ paths:
               schema:
                 type: object
                 required: [name, role]
-                properties: {name: *string, role: {type: string, enum: [read, helpdesk, full]}}
+                properties: {name: *string, role: {type: string, x-extensible-enum: [read, helpdesk, full]}}
         default: *error
   /admin/v1/reload:
     post:

@@ -62,7 +62,7 @@ function Results({ asked, chosen }: { asked: { text: string; tenant: string }; c
           {people.map((person) => (
             <li key={person.user}>
               <a href={linkToPerson(person.user)} aria-current={person.user === chosen ? 'true' : undefined}>
-                <span class="face"><Initials name={person.name ?? '?'} /></span>
+                <span class="face"><Initials name={personName(person)} /></span>
                 <div class="grow">
                   <bdi class="label">{personName(person)}</bdi> {person.deactivated && <span class="tag">deactivated</span>}
                   <p class="muted small">{person.name ? person.mail ?? person.title : 'Not in the directory'}</p>

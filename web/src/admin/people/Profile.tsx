@@ -20,7 +20,7 @@ export function Profile({ user }: { user: string }) {
     <div class="stack">
       <div class="card panel">
         <div class="profile">
-          <span class="face"><Initials name={person.name ?? '?'} /></span>
+          <span class="face"><Initials name={name} /></span>
           <div>
             <h2 ref={heading} tabIndex={-1}><bdi>{name}</bdi></h2>
             <p class="muted">{[person.title, person.department, person.mail].filter(Boolean).join(' · ')}</p>

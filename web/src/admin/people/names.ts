@@ -7,11 +7,19 @@ import type { Found, Person } from '../reports.js';
 /** The number of rows in a list of users. Their ids must fit into one request for their names. */
 export const ROWS = 50;
 
-export const search = (text: string, tenant?: string): Promise<Found> => request('GET', 'directory/search', { text, tenant, limit: ROWS });
+/** The sign-in names by which users without a directory entry were found. A node cannot derive a name from an id. */
+const typedNames = new Map<string, string>();
+
+export async function search(text: string, tenant?: string): Promise<Found> {
+  const found = await request<Found>('GET', 'directory/search', { text, tenant, limit: ROWS });
+  const [exact] = found.people;
+  if (exact && !exact.name && !text.toLowerCase().includes(shortID(exact.user))) typedNames.set(exact.user, text);
+  return found;
+}
 
 export const lookUp = (users: string): Promise<Found> => request('GET', 'directory/search', { users });
 
-export const personName = ({ name, user }: Person): string => name || shortID(user);
+export const personName = ({ name, user }: Person): string => name || typedNames.get(user) || shortID(user);
 
 export const tenantOf = (user: string): string => user.split('/')[0]!;
 
@@ -19,5 +27,5 @@ export const tenantOf = (user: string): string => user.split('/')[0]!;
 export function useNames(users: string[] = []): (user: string, fallback?: string) => string {
   const list = [...new Set(users)].slice(0, ROWS).join();
   const { value } = useAnswer(async () => (list ? lookUp(list) : undefined), [list]);
-  return (user, fallback) => value?.people.find((person) => person.user === user)?.name || fallback || shortID(user);
+  return (user, fallback) => value?.people.find((person) => person.user === user)?.name || personName({ user, name: fallback });
 }
