@@ -70,7 +70,7 @@ func TestEveryAdminRouteKeepsToItsRole(t *testing.T) {
 	read := []string{"GET cluster", "GET tenants/", "GET whoami", "GET health", "GET backups"}
 	desk := append([]string{
 		"GET top", "GET explain", "GET delivery", "GET devices", "GET connections", "GET revocations", "GET directory",
-		"GET directory/people", "GET connectors", "GET policy", "POST token", "DELETE connections", "PUT revocations",
+		"GET directory/people", "GET directory/search", "GET connectors", "GET policy", "POST token", "DELETE connections", "PUT revocations",
 	}, read...)
 	for _, request := range requests {
 		for token, allowed := range map[string][]string{readToken: read, deskToken: desk} {
