@@ -115,8 +115,9 @@ func admitOperator(r *http.Request, route string, tokens []string, machine strin
 	return caller, err
 }
 
-// identify returns the caller of a route that needs an admin token. A token that was sent decides even on loopback.
-// Otherwise a help desk that comes through a tunnel would gain full rights when its token is removed.
+// identify returns the caller of a route that needs an admin token. On a node with named tokens, a wrong token is
+// refused even on loopback. Otherwise a help desk that comes through a tunnel would gain full rights when its token is
+// removed. Without named tokens, a script on loopback may send any token, as released nodes allow.
 func identify(r *http.Request, route string, tokens []string, machine string) (roles.Caller, error) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	bearer, page := strings.EqualFold(scheme, "Bearer"), sender.OwnPage(r)
@@ -127,7 +128,9 @@ func identify(r *http.Request, route string, tokens []string, machine string) (r
 		if caller, ok := roles.Find(tokens, token); ok {
 			return caller, nil
 		}
-		return roles.Caller{}, errAdminInvalid
+		if page || roles.AnyNamed(tokens) {
+			return roles.Caller{}, errAdminInvalid
+		}
 	}
 	switch local := overLoopback(r); {
 	case sender.Browser(r) && !sender.Navigation(r):

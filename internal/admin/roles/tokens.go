@@ -90,3 +90,11 @@ func Find(lines []string, secret string) (Caller, bool) {
 	}
 	return Caller{}, false
 }
+
+// AnyNamed reports whether one of the lines gives its token a name and a role.
+func AnyNamed(lines []string) bool {
+	return slices.ContainsFunc(lines, func(line string) bool {
+		t, err := Parse(line)
+		return err == nil && t.Caller != Caller{Unnamed, Full}
+	})
+}
