@@ -37,7 +37,7 @@ linters:
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved]
         values:
-          files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,inbound,norace,order,parse,pause,rawsocket,recent,skip,spelling}/**", "!$test"]
+          files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,ending,inbound,norace,order,parse,pause,rawsocket,recent,skip,spelling}/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/internal/pause]

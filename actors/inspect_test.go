@@ -21,6 +21,26 @@ func (w *world) delivered(u presence.UserID, v presence.Version, viewer presence
 	return list[0].Progress
 }
 
+func TestLagOfANewWatcherCountsFromItsWatch(t *testing.T) {
+	t.Parallel()
+	inNetwork(t, func(t *testing.T, n *network) {
+		w := n.start(1)[0]
+		early := w.connect(carol, "d")
+		v := w.publish(alice, w.available()).Version
+		time.Sleep(12 * time.Second)
+		for _, d := range []*device{early, w.connect(bob, "d")} {
+			d.setDeaf(true)
+			d.add(alice)
+		}
+		time.Sleep(time.Second)
+		for _, viewer := range []presence.UserID{bob, carol} {
+			if got := w.delivered(alice, v, viewer, Lagging, "not acknowledged"); got.Lag.Round(time.Second) != time.Second {
+				t.Errorf("%s has waited for 1s, but its lag is %v", viewer.MRI, got.Lag)
+			}
+		}
+	})
+}
+
 func TestDeliveriesReportLaggingAndExcludedDevices(t *testing.T) {
 	t.Parallel()
 	inNetwork(t, func(t *testing.T, n *network) {

@@ -300,4 +300,10 @@ func CheckDir(dir string) error { return datadir.CheckDir(dir) }
 // Reset renames a store to <dir>.broken-<time> and leaves an empty directory, in which Open creates a store with a new
 // identity. It deletes nothing. It refuses a directory that is in use or holds no store, and does nothing if the
 // directory is missing or empty.
-func Reset(dir string) error { return datadir.Reset(dir) }
+func Reset(dir string) error {
+	_, err := MoveAside(dir)
+	return err
+}
+
+// MoveAside is like Reset, but also returns the directory's new name, or "" if there was nothing to move.
+func MoveAside(dir string) (string, error) { return datadir.Reset(dir) }

@@ -104,16 +104,16 @@ type person struct{ id, label string }
 // demo finds a demo user by name, GUID or MRI.
 func demo(name string) (devissuer.Person, bool) {
 	for _, p := range devissuer.Demo {
-		if strings.EqualFold(name, p.Login) || len(name) >= len(p.ID) && strings.EqualFold(name[len(name)-len(p.ID):], p.ID) {
+		if len(name) >= len(p.ID) && strings.EqualFold(name[len(name)-len(p.ID):], p.ID) {
 			return p, true
 		}
 	}
-	return devissuer.Person{}, false
+	return devissuer.Named(name)
 }
 
 // resolve converts a demo user's name to that user's ID. It returns any other text unchanged, for the client to parse.
 func resolve(name string) person {
-	p, ok := devissuer.Find(presence.PlainID(name))
+	p, ok := devissuer.Named(name)
 	if !ok {
 		return person{name, name}
 	}

@@ -14,7 +14,7 @@ import (
 
 // Connections holds the flags of the connections command.
 type Connections struct {
-	User        *string `arg:"" optional:"" help:"Only this user's connections: a GUID, or the name in the user's tokens."`
+	User        *string `arg:"" optional:"" help:"Only this user's connections: a GUID, an id, a mail address or the name in the user's tokens."`
 	Inquiry     `embed:""`
 	ID          *string `name:"id" help:"Only the connection with this id."`
 	Application *string `placeholder:"ID" help:"Only connections with a token of this application."`

@@ -14,7 +14,7 @@ import (
 
 // Delivery holds the flags of the delivery command.
 type Delivery struct {
-	User    string `arg:"" help:"The user whose change to follow: a GUID, or the name in the user's tokens."`
+	User    string `arg:"" help:"The user whose change to follow: a GUID, an id, a mail address or the name in the user's tokens."`
 	Inquiry `embed:""`
 	Viewer  *string `placeholder:"USER" help:"Only this user's devices, also those that do not watch."`
 	Change  *string `placeholder:"VERSION" help:"The version of an earlier change. Default: the last."`
@@ -70,7 +70,7 @@ func stateCell(c gateway.ChangeReport) string {
 
 // Devices holds the flags of the devices command.
 type Devices struct {
-	User    string `arg:"" help:"The user whose devices to show: a GUID, or the name in the user's tokens."`
+	User    string `arg:"" help:"The user whose devices to show: a GUID, an id, a mail address or the name in the user's tokens."`
 	Inquiry `embed:""`
 	Device  *string `help:"Only this endpoint id, or Desktop, Web or Mobile."`
 	About   *string `placeholder:"USER" help:"Only the states of this user."`

@@ -196,7 +196,9 @@ func (b *bundle) writeTop() {
 	for kind, name := range usage.Kinds {
 		rows := b.top.Tables[name].Rows
 		for i, r := range rows {
-			b.aliases.Same(r.Name, r.ID)
+			if usage.Kind(kind) == usage.Users {
+				b.aliases.Same(r.Name, r.ID)
+			}
 			rows[i] = usage.Row{ID: b.aliases.ID(singular[kind], r.ID), Counts: r.Counts}
 		}
 	}

@@ -24,7 +24,7 @@ import (
 // Explain holds the flags of the explain command.
 type Explain struct {
 	adminapi.Client `embed:""`
-	User            string   `arg:"" optional:"" help:"GUID or name of the user. Omit it to ask about the token's own user."`
+	User            string   `arg:"" optional:"" help:"The user: a GUID, an id, a mail address or the name in the user's tokens. Omit it to ask about the token's own user."`
 	Tenant          string   `help:"GUID or name of the user's tenant, where the node has several."`
 	Viewer          string   `placeholder:"USER" help:"Also explain what this user sees."`
 	At              string   `placeholder:"TIME" help:"A past moment, in this machine's time zone: 10:02, 'yesterday 5pm', '10m ago', 2026-03-01T10:02:00Z."`

@@ -251,7 +251,7 @@ func (e *ClusterView) render(ctx context.Context, query string, draw drawing, no
 // Shards holds the flags of the shards command.
 type Shards struct {
 	ClusterView `embed:""`
-	Of          string `placeholder:"USER" help:"Show which members hold a user: a GUID, or the name in the user's tokens."`
+	Of          string `placeholder:"USER" help:"Show which members hold a user: a GUID, an id, a mail address or the name in the user's tokens."`
 	Tenant      string `help:"With --of: GUID or name of the user's tenant, where the node has several."`
 }
 

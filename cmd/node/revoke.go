@@ -18,7 +18,7 @@ import (
 
 // Revoke holds the flags of the revoke command.
 type Revoke struct {
-	User         *string `arg:"" optional:"" help:"The user whose tokens to refuse: a GUID, or the name in the user's tokens."`
+	User         *string `arg:"" optional:"" help:"The user whose tokens to refuse: a GUID, an id, a mail address or the name in the user's tokens."`
 	Inquiry      `embed:""`
 	Application  *string `placeholder:"ID" help:"In place of a user: this application's tokens, also those that it has for users."`
 	From         *string `placeholder:"TIME" help:"Begin later, in this machine's time zone: 'tomorrow 9:00', 'in 2h', 2026-03-01T17:00:00+01:00."`

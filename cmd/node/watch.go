@@ -24,7 +24,7 @@ type Watch struct {
 	Plain     bool     `help:"Print lines instead of a table, as when the output is not a terminal."`
 	JSON      bool     `name:"json" help:"Speak the JSON subprotocol instead of protobuf. For JSON output see --json-lines."`
 	JSONLines bool     `name:"json-lines" help:"Print the result as JSON, one value per line."`
-	Users     []string `arg:"" help:"Users to watch: demo users by name, others by GUID, 8:orgid:<guid> or <tenant>/8:orgid:<guid>."`
+	Users     []string `arg:"" help:"Users to watch, each by a GUID, an id, a mail address or the name in the user's tokens. Put <tenant>/ in front for another tenant."`
 }
 
 // Run prints the users' presence changes until it is interrupted.

@@ -47,7 +47,7 @@ type Flags struct {
 	Fsync         bool     `default:"true" negatable:"" help:"Sync every group of commits to disk before answering. Without it, commits survive a crash of the process, not of the machine."`
 	Ack           string   `default:"2" enum:"1,2,all" help:"Nodes that must have stored a change before it is answered: 1, 2 or all that hold the user. Fewer if fewer nodes are available."`
 	MinCopies     int      `default:"1" help:"Minimum number of a user's replicas that must be available, or changes are refused (503 min_copies): 1 to 3."`
-	ResetData     bool     `name:"reset-data" help:"Move a damaged store in the data directory aside and start with an empty one."`
+	ResetData     bool     `name:"reset-data" help:"Move the data directory aside, whether or not its store is damaged, and start with an empty one. Give it for one start only."`
 	AcceptUserIDs string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The error that refuses such a change contains the code."`
 
 	LogFlags     `embed:""`

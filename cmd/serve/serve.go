@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -63,10 +64,8 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 		cluster.Met = gossip.Met(gateway.MetFile(s.Data))
 	}
 	userIDs := s.newUserIDFile(logs.Logger)
-	if s.ResetData {
-		if err := persistence.Reset(s.Data); err != nil {
-			return nil, err
-		}
+	if err := s.resetData(logs.Logger); err != nil {
+		return nil, err
 	}
 	failed, fatal := firstFailure()
 	c := gateway.Config{
@@ -101,6 +100,22 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 		return nil, err
 	}
 	return m, nil
+}
+
+// resetData carries out --reset-data, and logs where the store is now.
+func (s *Flags) resetData(log *slog.Logger) error {
+	if !s.ResetData {
+		return nil
+	}
+	aside, err := persistence.MoveAside(s.Data)
+	switch {
+	case aside != "":
+		log.Warn("--reset-data has moved the store aside, whether or not it was damaged; the node starts empty", "from", s.Data, "to", aside,
+			"undo", "stop the node, and replace the new directory with the old one")
+	case err == nil:
+		log.Info("--reset-data found no store to move aside", "data", s.Data)
+	}
+	return err
 }
 
 // firstFailure returns a channel and a function that sends to it without blocking. The channel keeps the first error.

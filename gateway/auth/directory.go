@@ -39,6 +39,10 @@ func (v *Verifier) Adopt(id *Identity) {
 	}
 }
 
+// Deactivated reports whether the directory marks the caller as deactivated, which is one of the reasons for which
+// Revoked returns an error.
+func (v *Verifier) Deactivated(id *Identity) bool { return v.deactivated(id) != nil }
+
 // deactivated returns an error that wraps ErrRevoked if the directory marks the caller as deactivated. A caller who is
 // named by mail address is matched in any letter case.
 func (v *Verifier) deactivated(id *Identity) error {

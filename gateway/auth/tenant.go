@@ -172,6 +172,16 @@ func (v *Verifier) FindTenant(name string) (presence.TenantID, bool) {
 	return last, last != noTenant
 }
 
+// TenantName returns the name that the settings give to a tenant, or "" if they give none.
+func (v *Verifier) TenantName(t presence.TenantID) string {
+	for _, i := range v.trusted.Load().issuers {
+		if _, notGUID := presence.ParseTenant(i.Tenant); notGUID != nil && i.Tenant != "" && i.pinned == t {
+			return i.Tenant
+		}
+	}
+	return ""
+}
+
 // HasNames reports whether an issuer may derive the ids of a tenant's users from their names.
 func (v *Verifier) HasNames(t presence.TenantID) bool {
 	for _, i := range v.trusted.Load().issuers {

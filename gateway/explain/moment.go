@@ -142,7 +142,7 @@ func (b *builder) next(state presence.State) *Change {
 		}
 		to := from.movedTo(at)
 		if to.state = to.explain().State; to.state.Visible(state) {
-			c := newChange(to, causesByTime(from.movedTo(at.Add(-time.Millisecond)), to))
+			c := newChange(to, b.causesByTime(from.movedTo(at.Add(-time.Millisecond)), to, b.before))
 			return &c
 		}
 		from = to
@@ -201,6 +201,16 @@ func (s *snapshot) gateway(k presence.Key) string {
 		return ""
 	}
 	return s.message.Gateways[i]
+}
+
+// ending returns why the device with key k was absent, or nil if it was present or the cause is not recorded.
+func (s *snapshot) ending(k presence.Key) *messages.Ending {
+	for _, e := range s.message.GetEndings() {
+		if presence.SessionKey(e.Endpoint) == k {
+			return e
+		}
+	}
+	return nil
 }
 
 func (s *snapshot) movedTo(at time.Time) *snapshot {

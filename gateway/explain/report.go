@@ -58,6 +58,7 @@ type Source struct {
 	Node       string    `json:"node,omitempty"`
 	Outcome    string    `json:"outcome"`
 	Reason     string    `json:"reason"`
+	Ending     string    `json:"ending,omitempty"` // why a device is absent or went offline, if that is known
 }
 
 // Viewer describes the presence that one viewer sees, and the reason.
@@ -82,6 +83,7 @@ type Change struct {
 	Activity     string    `json:"activity"`
 	Kind         string    `json:"kind"`
 	Cause        string    `json:"cause"`
+	Ending       string    `json:"ending,omitempty"` // why a device went offline, if that is known
 	Node         string    `json:"node,omitempty"`
 	Gap          bool      `json:"gap,omitempty"` // the history lacks some changes directly before this one
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/internal/ending"
 	"rollcall/presence"
 )
 
@@ -124,7 +125,8 @@ func (b *builder) whyNoSession() string {
 	case len(b.If) > 0:
 	case ok:
 		said, _ := b.lastWord(last)
-		return text + ": the last one, " + sourceName(said) + ", " + endText(last)
+		end, _ := b.endText(last)
+		return text + ": the last one, " + sourceName(said) + ", " + end
 	case b.present.record.Erased() != 0:
 		return text + ", and the user's data was erased"
 	case b.present.version == 0:
@@ -314,8 +316,13 @@ func (b *builder) source(in presence.Input, x *presence.Explanation) Source {
 	e, from := b.lastWord(in.Element)
 	s := Source{
 		Key: string(e.Key), Kind: sourceKind(e.Key), Name: sourceName(e), Said: saidText(e.Value), SaidAt: timeOf(e.Said(from.rules.IdleAfter)),
-		Node:    b.NodeName(cmp.Or(from.gateway(e.Key), "n"+strconv.FormatUint(e.Stamp.Node, 36))),
-		Outcome: in.Outcome.String(), Reason: reason(in, x, b.moment.rules), By: b.by(e.Value),
+		Node: b.nodeOf(e, from), Outcome: in.Outcome.String(), By: b.by(e.Value),
+	}
+	var why ending.Cause
+	if in.Outcome == presence.OutcomeEnded {
+		s.Reason, why = b.endText(in.Element)
+	} else {
+		s.Reason = reason(in, x, b.moment.rules)
 	}
 	if id, ok := e.Key.CalendarID(); ok {
 		s.Key = presence.KindCalendar + "/" + id
@@ -332,11 +339,26 @@ func (b *builder) source(in presence.Input, x *presence.Explanation) Source {
 		if in.Availability != session.Availability {
 			s.Reason = "idle for " + spanText(b.moment.at.Sub(s.LastActive)) + ", so " + in.Availability.String() + "; " + s.Reason
 		}
-		if session.Leased && !b.connected(e) {
+		if absent := b.absence(e); absent.cause != ending.Unknown {
+			s.Reason, why = s.Reason+"; in its grace period "+absent.text(), absent.cause
+		} else if session.Leased && !b.connected(e) {
 			s.Reason += "; its connection is lost"
 		}
 	}
+	s.Ending = why.String()
 	return s
+}
+
+// nodeOf returns the name of the node at which a device is connected or a source was sent, or "" if that is unknown.
+// The stamp of a device that has ended or become idle names the user's owner, which may be another node.
+func (b *builder) nodeOf(e presence.Element, from *snapshot) string {
+	if sourceKind(e.Key) == "device" {
+		byOwner := leaseEnded(e) && e.Value == nil || e.Said(from.rules.IdleAfter) != e.Stamp.Version.Millis()
+		if node := b.deviceEnd(e.Key, b.moment, b.before).node; node != "" || byOwner {
+			return node
+		}
+	}
+	return b.NodeName("n" + strconv.FormatUint(e.Stamp.Node, 36))
 }
 
 // lastWord returns the last value of a cleared element and the snapshot that has it. It returns e itself if e is not
@@ -350,6 +372,7 @@ func (b *builder) lastWord(e presence.Element) (presence.Element, *snapshot) {
 	return e, b.moment
 }
 
+// reason says why a source that has not ended has its outcome.
 func reason(in presence.Input, x *presence.Explanation, rules presence.Rules) string {
 	switch in.Outcome {
 	case presence.OutcomeWon:
@@ -361,8 +384,6 @@ func reason(in presence.Input, x *presence.Explanation, rules presence.Rules) st
 		return "beside the status"
 	case presence.OutcomeUpcoming:
 		return "has not begun"
-	case presence.OutcomeEnded:
-		return endText(in.Element)
 	}
 	switch w := x.Winner(); {
 	case sourceKind(in.Key) == presence.KindLocation:
@@ -389,16 +410,4 @@ func hasSession(x *presence.Explanation) bool {
 		_, ok := in.Value.(presence.Session)
 		return ok && in.Outcome != presence.OutcomeEnded
 	})
-}
-
-func endText(e presence.Element) string {
-	switch s, _ := e.Value.(presence.Session); {
-	case s.Leased || e.Value == nil && leaseEnded(e):
-		return "lost its connection"
-	case e.Value != nil:
-		return "expired"
-	case sourceKind(e.Key) == "device":
-		return "signed out"
-	}
-	return "was cleared"
 }

@@ -1,21 +1,27 @@
 package explain
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"rollcall/gateway/front"
+	"rollcall/internal/ending"
 	"rollcall/presence"
 )
 
 // cause is one reason for a change. Its text is in the present tense, so that it fits both past and future changes.
-type cause struct{ kind, text string }
+type cause struct {
+	kind, text string
+	ending     ending.Cause // why a device went offline, if kind is "lost"
+}
 
 func newChange(s *snapshot, causes []cause) Change {
 	c := Change{At: timeOf(s.at.UnixMilli()), Availability: s.state.Availability.String(), Activity: s.state.Activity.OrPlain(s.state.Availability).String()}
 	var texts []string
 	for _, one := range causes {
+		c.Ending = cmp.Or(c.Ending, one.ending.String())
 		if !slices.Contains(texts, one.text) {
 			c.Kind, texts = causes[0].kind, append(texts, one.text)
 		}
@@ -43,30 +49,51 @@ func (b *builder) timeline() []Change {
 func (b *builder) causes(i int) (list []cause) {
 	was, is := &snapshot{}, b.history[i]
 	if is.at.Before(b.start) {
-		return []cause{{"start", "the history begins"}}
+		return []cause{{kind: "start", text: "the history begins"}}
 	}
 	if i > 0 {
 		was = b.history[i-1]
 	}
 	for _, e := range is.changed {
-		list = append(list, b.causeOf(e, was, is))
+		if !renews(e, was, is) {
+			list = append(list, b.causeOf(e, was, i))
+		}
 	}
 	switch {
 	case len(list) > 0:
 		return list
 	case i == 0 || b.gapBefore(i):
-		return []cause{{"merge", "what came before is not recorded"}}
+		return []cause{{kind: "merge", text: "what came before is not recorded"}}
 	case was.rules != is.rules:
-		list = []cause{{"policy", "the tenant's new policy applies"}}
+		list = []cause{{kind: "policy", text: "the tenant's new policy applies"}}
 	}
-	if list = append(list, causesByTime(was, is)...); len(list) == 0 && !sameStatus(was.state, is.state) {
-		return []cause{{"merge", "what another node knew is merged"}}
+	if list = append(list, b.causesByTime(was, is, i)...); len(list) == 0 && !sameStatus(was.state, is.state) {
+		return []cause{{kind: "merge", text: "what another node knew is merged"}}
 	}
 	return list
 }
 
-// causeOf describes an element that changed between the snapshots was and is.
-func (b *builder) causeOf(e presence.Element, was, is *snapshot) cause {
+// renews reports whether the changed element e only extends a running call or application session. Connectors do that
+// every half minute.
+func renews(e presence.Element, was, is *snapshot) bool {
+	old, _ := was.record.Get(e.Key)
+	if !old.Live(is.at) || !sameStatus(was.state, is.state) {
+		return false
+	}
+	switch v := e.Value.(type) {
+	case presence.Call:
+		return old.Value == v
+	case presence.Session:
+		before, _ := old.Value.(presence.Session)
+		before.LastActive, before.Known = v.LastActive, v.Known
+		return v.App && before == v
+	}
+	return false
+}
+
+// causeOf describes an element that changed between the snapshot was and history entry i.
+func (b *builder) causeOf(e presence.Element, was *snapshot, i int) cause {
+	is := b.history[i]
 	if sourceKind(e.Key) == presence.KindBlock {
 		return b.causeOfBlock(e)
 	}
@@ -76,33 +103,33 @@ func (b *builder) causeOf(e presence.Element, was, is *snapshot) cause {
 	s, isSession := e.Value.(presence.Session)
 	switch {
 	case e.Value == nil && leaseEnded(e):
-		return cause{"lost", sourceName(old) + " loses its connection" + b.toNode(was.gateway(e.Key)) + " and does not come back"}
+		return b.lostCause(old, is, i, func(node string) string { return "loses its connection" + toNode(node) + " and does not come back" })
 	case e.Value == nil && sourceKind(e.Key) == "device":
-		return cause{"publish", sourceName(old) + " signs out"}
+		return cause{kind: "publish", text: sourceName(old) + " signs out"}
 	case e.Value == nil:
-		return cause{"publish", sourceName(old) + " is cleared"}
+		return cause{kind: "publish", text: sourceName(old) + " is cleared"}
 	case isSession && e.Said(is.rules.IdleAfter) != e.Stamp.Version.Millis():
 		return idleCause(e, s, is)
 	case isSession && s.Leased && before.Availability == presence.Available && s.Availability == presence.Available && !isIdle(s, is):
-		return cause{"publish", sourceName(e) + " is used again"}
+		return cause{kind: "publish", text: sourceName(e) + " is used again"}
 	case isSession:
-		return cause{"publish", sourceName(e) + " says " + saidText(e.Value)}
+		return cause{kind: "publish", text: sourceName(e) + " says " + saidText(e.Value)}
 	case e.Key == presence.NoteKey || sourceKind(e.Key) == presence.KindCalendar:
-		return cause{"publish", sourceName(e) + " is set"}
+		return cause{kind: "publish", text: sourceName(e) + " is set"}
 	}
-	return cause{"publish", sourceName(e) + " is set: " + saidText(e.Value)}
+	return cause{kind: "publish", text: sourceName(e) + " is set: " + saidText(e.Value)}
 }
 
-// leaseEnded reports whether a cleared element is a device that lost its connection, as opposed to one that signed out.
+// leaseEnded reports whether a cleared element is a device whose lease ran out, as opposed to one that signed out.
 func leaseEnded(cleared presence.Element) bool {
 	return sourceKind(cleared.Key) == "device" && cleared.Expires != 0 && cleared.Stamp.Version.Millis() >= cleared.Expires
 }
 
-func (b *builder) toNode(id string) string {
-	if id == "" {
+func toNode(name string) string {
+	if name == "" {
 		return ""
 	}
-	return " to " + b.NodeName(id)
+	return " to " + name
 }
 
 func isIdle(s presence.Session, at *snapshot) bool {
@@ -110,7 +137,7 @@ func isIdle(s presence.Session, at *snapshot) bool {
 }
 
 func idleCause(e presence.Element, s presence.Session, at *snapshot) cause {
-	return cause{"fade", sourceName(e) + " is idle for " + spanText(at.at.Sub(timeOf(s.LastActive)))}
+	return cause{kind: "fade", text: sourceName(e) + " is idle for " + spanText(at.at.Sub(timeOf(s.LastActive)))}
 }
 
 func (b *builder) causeOfBlock(e presence.Element) cause {
@@ -120,31 +147,31 @@ func (b *builder) causeOfBlock(e presence.Element) cause {
 	}
 	switch {
 	case e.Key == presence.ErasedKey:
-		return cause{"erase", "the user's data is erased"}
+		return cause{kind: "erase", text: "the user's data is erased"}
 	case e.Key == presence.LastSeenKey:
-		return cause{"block", "the user sets lastSeen to " + strconv.FormatBool(e.Value == nil)}
+		return cause{kind: "block", text: "the user sets lastSeen to " + strconv.FormatBool(e.Value == nil)}
 	case e.Key == presence.AgreedKey:
-		return cause{"block", "the user sets agreed to " + strconv.FormatBool(e.Value != nil)}
+		return cause{kind: "block", text: "the user sets agreed to " + strconv.FormatBool(e.Value != nil)}
 	case e.Key == presence.WorkingHoursKey:
-		return cause{"publish", "the user changes the working hours"}
+		return cause{kind: "publish", text: "the user changes the working hours"}
 	case e.Value == nil:
-		return cause{"block", "the user unblocks " + who}
+		return cause{kind: "block", text: "the user unblocks " + who}
 	}
-	return cause{"block", "the user blocks " + who}
+	return cause{kind: "block", text: "the user blocks " + who}
 }
 
 // causesByTime returns the causes that need no publish: sources that expired, began or became idle between two
-// snapshots.
-func causesByTime(was, is *snapshot) (list []cause) {
+// snapshots. n history entries precede the snapshot is.
+func (b *builder) causesByTime(was, is *snapshot, n int) (list []cause) {
 	for _, old := range was.record.Elements() {
 		e, _ := is.record.Get(old.Key)
 		switch s, _ := old.Value.(presence.Session); {
 		case !old.Live(was.at) || old.Live(is.at) || e.Live(is.at):
 		case sourceKind(old.Key) == presence.KindCalendar: // calendarCauses names the entry with which it ends
 		case s.Leased:
-			list = append(list, cause{"lost", sourceName(old) + " does not come back"})
+			list = append(list, b.lostCause(old, is, n, func(string) string { return "does not come back" }))
 		default:
-			list = append(list, cause{"expiry", sourceName(old) + " expires"})
+			list = append(list, cause{kind: "expiry", text: sourceName(old) + " expires"})
 		}
 	}
 	list = slices.Concat(list, calendarCauses(was, is), scheduleCauses(was, is))
@@ -162,14 +189,14 @@ func causesByTime(was, is *snapshot) (list []cause) {
 func scheduleCauses(was, is *snapshot) (list []cause) {
 	for _, e := range is.record.Settings() {
 		if p, ok := e.Value.(presence.Plan); ok && p.Start > was.at.UnixMilli() && p.Start <= is.at.UnixMilli() {
-			list = append(list, cause{"calendar", "a plan begins"})
+			list = append(list, cause{kind: "calendar", text: "a plan begins"})
 		}
 	}
 	switch {
 	case is.state.OutsideHours && !was.state.OutsideHours:
-		list = append(list, cause{"calendar", "the working hours end"})
+		list = append(list, cause{kind: "calendar", text: "the working hours end"})
 	case was.state.OutsideHours && !is.state.OutsideHours:
-		list = append(list, cause{"calendar", "the working hours begin"})
+		list = append(list, cause{kind: "calendar", text: "the working hours begin"})
 	}
 	return list
 }
@@ -177,12 +204,12 @@ func scheduleCauses(was, is *snapshot) (list []cause) {
 func calendarCauses(was, is *snapshot) (list []cause) {
 	for name, e := range was.runningEntries {
 		if e.End <= is.at.UnixMilli() {
-			list = append(list, cause{"calendar", name + " ends"})
+			list = append(list, cause{kind: "calendar", text: name + " ends"})
 		}
 	}
 	for name, e := range is.runningEntries {
 		if e.Start > was.at.UnixMilli() {
-			list = append(list, cause{"calendar", name + " begins"})
+			list = append(list, cause{kind: "calendar", text: name + " begins"})
 		}
 	}
 	return list
@@ -215,7 +242,7 @@ func (b *builder) withPolicies(list []Change) []Change {
 		if was = p; len(fields) == 0 || !at.After(b.start) {
 			continue
 		}
-		c := newChange(&snapshot{at: at}, []cause{{"policy", "the tenant's policy changes: " + strings.Join(fields, ", ")}})
+		c := newChange(&snapshot{at: at}, []cause{{kind: "policy", text: "the tenant's policy changes: " + strings.Join(fields, ", ")}})
 		i := 0
 		for ; i < len(list) && list[i].At.Before(at); i++ {
 			c.Availability, c.Activity = list[i].Availability, list[i].Activity

@@ -84,7 +84,7 @@ func (w *world) add() *node {
 }
 
 func (w *world) boot(n *node) {
-	n.self.Incarnation++
+	n.self.Incarnation = max(n.self.Incarnation+1, uint64(time.Now().UnixMilli()))
 	timers := wheel.New(250*time.Millisecond, 256)
 	timers.Start(w.t.Context())
 	copies, err := replication.New(replication.Config{Disk: n.disk, Node: n.disk.Node(), Self: n.self, Ack: 2, Wheel: timers, Now: time.Now, History: n.log})
@@ -148,7 +148,11 @@ func (quietConn) LastHeard() time.Time               { return time.Now() }
 func (quietConn) Close(actors.CloseReason)           {}
 
 func (w *world) connect(id string, device presence.Device) *actors.Link {
-	link, err := w.Attach(w.t.Context(), actors.Attach{Key: actors.EndpointKey{User: user, ID: id}, Device: device, Conn: quietConn{}})
+	return w.connectAt(w.node, id, device, quietConn{})
+}
+
+func (w *world) connectAt(n *node, id string, device presence.Device, conn actors.Conn) *actors.Link {
+	link, err := n.Attach(w.t.Context(), actors.Attach{Key: actors.EndpointKey{User: user, ID: id}, Device: device, Conn: conn})
 	w.must(err)
 	_, err = link.PublishWait(w.t.Context(), actors.Publish{Device: id, Received: time.Now(), Mutations: []presence.Mutation{{
 		Op: presence.Put, Key: presence.SessionKey(id), Expires: time.Now().Add(actors.LeaseTime + actors.PingEvery).UnixMilli(),

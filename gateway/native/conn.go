@@ -14,6 +14,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
+	"rollcall/internal/ending"
 	"rollcall/messages"
 )
 
@@ -140,7 +141,10 @@ func (s *stream) warn(write func(build func(b []byte) []byte)) {
 	}
 }
 
-func (s *stream) expired() { s.ws.Close(messages.CloseToken, auth.ErrExpired.Code) }
+func (s *stream) expired() {
+	s.endsBecause(ending.TokenExpired)
+	s.ws.Close(messages.CloseToken, auth.ErrExpired.Code)
+}
 
 // reasons maps an endpoint's close reasons to WebSocket close codes and texts.
 var reasons = map[actors.CloseReason]struct {

@@ -13,6 +13,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/ending"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -31,6 +32,8 @@ const closedByOperator = "closed_by_operator"
 
 // connection is a WebSocket, an event stream or a change feed. Its methods do not block.
 type connection interface {
+	// endsBecause records the cause of the end that follows.
+	endsBecause(ending.Cause)
 	// goAway closes the connection and tells the client to reconnect.
 	goAway(h actors.Hint)
 	// expel ends the connection with a close code.
@@ -70,6 +73,7 @@ type Connection struct {
 // Close ends the connection. If reconnect is false, the client is told not to reconnect.
 func (c *Connection) Close(reconnect bool) {
 	defer c.api.unlist(c.conn)
+	c.conn.endsBecause(ending.Disconnected)
 	if reconnect {
 		c.conn.goAway(actors.Hint{Delay: rand.N(leastSpread)})
 		return
@@ -122,8 +126,16 @@ func (a *API) EndRevoked(list []Connection) (ended int) {
 // accepts a token, because a revocation may have arrived since the token was verified.
 func (a *API) endIfRevoked(c connection) bool {
 	id := c.describe().Identity
-	if id == nil || a.front.Verifier.Revoked(id) == nil {
+	if id == nil {
 		return false
+	}
+	switch {
+	case a.front.Verifier.Revoked(id) == nil:
+		return false
+	case a.front.Verifier.Deactivated(id):
+		c.endsBecause(ending.Deactivated)
+	default:
+		c.endsBecause(ending.Revoked)
 	}
 	c.expel(messages.CloseToken, auth.ErrRevoked.Code)
 	a.unlist(c)
@@ -155,6 +167,8 @@ type feedReader struct {
 	id     *auth.Identity
 	cancel context.CancelCauseFunc
 }
+
+func (f *feedReader) endsBecause(ending.Cause) {} // a change feed has no session whose end could be explained
 
 func (f *feedReader) goAway(actors.Hint) { f.cancel(nil) }
 

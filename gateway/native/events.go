@@ -3,6 +3,7 @@ package native
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"net/http"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"rollcall/gateway/internal/tickets"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
+	"rollcall/internal/ending"
 	"rollcall/internal/inbound"
 	"rollcall/internal/order"
 	"rollcall/messages"
@@ -38,6 +40,7 @@ type events struct {
 	brief   bool         // the client named no endpoint, so its endpoint ends with the stream
 	device  presence.Device
 	write   order.Write // orders the request's watch list among other writes to the endpoint
+	endNote
 }
 
 const eventType = "text/event-stream"
@@ -160,7 +163,7 @@ func (e *events) serve(attach actors.Attach) {
 	}
 	<-e.out.Done()
 	if link != nil && !(e.brief && link.Bye(0) == nil) {
-		link.Closed()
+		link.ClosedBecause(e.causeOr(ending.Dropped)) // an event stream has no close frame
 	}
 }
 
@@ -182,6 +185,9 @@ func (e *events) event(name, id string, data []byte) {
 		return append(append(append(b, "data: "...), data...), "\n\n"...)
 	}, e.out.Queue)
 	if err != nil {
+		if errors.Is(err, wsconn.ErrSlow) {
+			e.endsBecause(ending.Slow)
+		}
 		e.out.Close()
 	}
 }
@@ -257,6 +263,7 @@ func (e *events) end(code uint16, text string) {
 }
 
 func (e *events) goAway(h actors.Hint) {
+	e.endsBecause(ending.NodeShutdown)
 	e.Move(h)
 	e.Close(actors.CloseGoingAway)
 }
@@ -268,7 +275,10 @@ func (e *events) expiring(d time.Duration) {
 	e.out.Flush()
 }
 
-func (e *events) expired() { e.end(messages.CloseToken, auth.ErrExpired.Code) }
+func (e *events) expired() {
+	e.endsBecause(ending.TokenExpired)
+	e.end(messages.CloseToken, auth.ErrExpired.Code)
+}
 
 // serveTicket issues a ticket with which the caller can open an event stream on any node.
 func (a *API) serveTicket(w http.ResponseWriter, r *http.Request) {

@@ -15,6 +15,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
+	"rollcall/internal/ending"
 	"rollcall/internal/inbound"
 	"rollcall/internal/order"
 	"rollcall/internal/parse"
@@ -56,6 +57,7 @@ type stream struct {
 	remarks  pendingRemarks
 
 	seesNobody atomic.Bool // see SetSeesOthers
+	endNote
 }
 
 // serveStream upgrades the request to a WebSocket. It returns at once, so that net/http's goroutine can exit.
@@ -101,7 +103,7 @@ func (s *stream) onEnd(why error) {
 			s.groups.Close()
 		}
 		if s.link != nil {
-			s.link.Closed()
+			s.link.ClosedBecause(s.causeOr(causeOfClose(why)))
 		}
 	}()
 	s.api.closes.count(why)
@@ -437,6 +439,7 @@ func (s *stream) stamp(f *frame) (order.Write, error) {
 	}
 	w, err := s.api.front.Actors.NewWrite(r)
 	if err == actors.ErrStalled { //nolint:errorlint // errors.Is compares only the codes
+		s.endsBecause(ending.NodePaused)
 		s.goAway(actors.Hint{Delay: rand.N(leastSpread)})
 		err = &wsconn.CloseError{Code: messages.CloseGoingAway, Reason: messages.ErrClosing.Code}
 	}

@@ -33,7 +33,7 @@ type Table struct {
 // Row is one user, tenant, application or address.
 type Row struct {
 	ID     string            `json:"id"`
-	Name   string            `json:"name,omitempty"` // a user's name at the identity provider
+	Name   string            `json:"name,omitempty"` // the name of a user, a tenant or an API key, if it is known
 	Counts map[string]uint64 `json:"counts"`         // by measure
 }
 

@@ -87,8 +87,9 @@ func New(c Config) *API {
 	f := c.Front
 	a := &API{
 		config: c, front: f, actors: f.Actors, log: f.Log, now: f.Now,
-		names: resolver{f.Verifier, c.Demo}, policies: &policies{front: f}, view: &clusterView{c.Member, f.Actors},
+		policies: &policies{front: f}, view: &clusterView{c.Member, f.Actors},
 	}
+	a.names = resolver{f.Verifier, c.Demo, a.hasPresence}
 	c.Registry.MustRegister(a.view)
 	observeConnectors(c.Registry, f.Actors.Connectors())
 	a.surveyor = &surveyor{view: a.view, node: f.Actors.Cluster(), panics: c.Panics}

@@ -263,6 +263,8 @@ func (l *localNode) localApplication(_ context.Context, app namedApplication) (b
 type resolver struct {
 	verifier *auth.Verifier
 	demo     bool // the development issuer's users can be named
+	// seen reports whether a user has ever had a presence. It returns an error if the user's node does not answer.
+	seen func(presence.UserID) (bool, error)
 }
 
 // tenant resolves a tenant's GUID or name. An empty name means the node's only tenant.
@@ -286,7 +288,7 @@ func (r resolver) user(user, tenant string) (presence.UserID, error) {
 	if noTenant != nil && tenant != "" {
 		return presence.UserID{}, noTenant
 	}
-	if p, ok := devissuer.Find(presence.PlainID(user)); ok && r.demo && (tenant == "" || p.Tenant == home) {
+	if p, ok := devissuer.Named(user); ok && r.demo && (tenant == "" || p.Tenant == home) {
 		return presence.OrgUser(p.Tenant, p.ID)
 	}
 	u, name, err := parse.User(user, home, true)
@@ -298,6 +300,32 @@ func (r resolver) user(user, tenant string) (presence.UserID, error) {
 		return u, noTenant
 	case err == nil && name != "" && !r.verifier.HasNames(u.Tenant):
 		return u, messages.ErrBadID.With(fmt.Sprintf("the issuer's tokens have GUIDs, not names as %.64q: give the user's GUID, or a mail address in the directory", name))
+	case err == nil && !strings.Contains(user, "name:"+name):
+		return r.inKnownCase(u, name), nil
 	}
 	return u, err
+}
+
+// inKnownCase corrects the letter case of a mail address that no directory lists. u is the user of the address as it was
+// typed. The result is the user of the address in lower case if only that user has had a presence, and otherwise u.
+func (r resolver) inKnownCase(u presence.UserID, address string) presence.UserID {
+	lower, ok := parse.LowerCaseAddress(u.Tenant, address)
+	if !ok {
+		return u
+	}
+	if seen, err := r.seen(u); seen || err != nil {
+		return u
+	}
+	if seen, _ := r.seen(lower); seen {
+		return lower
+	}
+	return u
+}
+
+// hasPresence implements resolver.seen.
+func (a *API) hasPresence(u presence.UserID) (bool, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), surveyWait)
+	defer cancel()
+	s, err := a.actors.Read(ctx, u, u)
+	return s.Version != 0, err
 }

@@ -13,6 +13,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 // TopReport is the response to GET /admin/v1/top.
@@ -23,7 +24,45 @@ type TopReport struct {
 }
 
 func (l *localNode) localTop(_ context.Context, q usage.Query) (usage.Top, error) {
-	return l.front.Usage.Top(q), nil
+	top := l.front.Usage.Top(q)
+	if q.IDs != nil { // only the answer to the second question is shown
+		l.nameRows(top)
+	}
+	return top, nil
+}
+
+// nameRows adds the names that this node knows to the rows of top that have none.
+func (l *localNode) nameRows(top usage.Top) {
+	connected := l.connectedNames()
+	for kind, table := range top.Tables {
+		for i := range table.Rows {
+			row := &table.Rows[i]
+			tenantText, id, _ := strings.Cut(row.ID, "/")
+			tenant, err := presence.ParseTenant(tenantText)
+			if err != nil || row.Name != "" {
+				continue
+			}
+			switch kind {
+			case usage.Kinds[usage.Users]:
+				u := presence.UserID{Tenant: tenant, MRI: id}
+				row.Name = cmp.Or(l.listedName(u), connected[u])
+			case usage.Kinds[usage.Tenants]:
+				row.Name = l.front.Verifier.TenantName(tenant)
+			case usage.Kinds[usage.Applications]:
+				row.Name = l.actors.Keys().Find(id).GetName()
+			}
+		}
+	}
+}
+
+// listedName returns a user's name in the directory, or "" if there is none.
+func (l *localNode) listedName(u presence.UserID) string {
+	if s := l.front.Directory.Of(u.Tenant); s.Enabled() {
+		if p, ok := s.Person(u); ok {
+			return p.Name()
+		}
+	}
+	return ""
 }
 
 // top serves GET /admin/v1/top?by=&minutes=&limit=.

@@ -9,6 +9,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
+	"rollcall/internal/ending"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/trouter"
@@ -20,9 +21,10 @@ type connection struct {
 	conn       Conn // nil while the client is disconnected
 	epoch      uint32
 	device     presence.Device
-	unwritten  bool  // conn has queued output that needs a Flush
-	attachedAt int64 // when the latest connection was attached, in unix ms
-	openedAt   int64 // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
+	unwritten  bool         // conn has queued output that needs a Flush
+	lostBy     ending.Cause // why the last connection ended
+	attachedAt int64        // when the latest connection was attached, in unix ms
+	openedAt   int64        // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
 
 	lostAt      time.Time // when the last connection ended; zero while connected
 	checkAt     time.Time // when the next heartbeat check is due
@@ -134,7 +136,7 @@ func (c *connection) onDetach(m detach) {
 	}
 	c.conn = nil
 	e.connected.Store(false)
-	c.lostAt = e.gw.Now()
+	c.lostAt, c.lostBy = e.gw.Now(), m.cause
 	e.queue.Detach()
 	e.gw.Metrics.Connected.Dec()
 	if e.session.alive {
@@ -151,7 +153,7 @@ func (c *connection) disconnect(r CloseReason) {
 		c.endpoint.gw.Metrics.Slow.Inc()
 	}
 	c.conn.Close(r)
-	c.onDetach(detach{c.epoch})
+	c.onDetach(detach{c.epoch, endings[r]})
 }
 
 // disconnectKeepingLease is like disconnect, but does not shorten the session's lease at the owner.
@@ -198,7 +200,7 @@ type evict struct{ ended chan<- bool }
 func (e *endpoint) onEvict(m evict) {
 	// A client can finish closing its connection, and open the next, before the endpoint has been notified.
 	if !isOpen(e.client.conn) {
-		e.client.onDetach(detach{e.client.epoch})
+		e.client.onDetach(detach{epoch: e.client.epoch})
 	}
 	if !e.client.lostAt.IsZero() {
 		e.end()
@@ -213,7 +215,7 @@ func (e *endpoint) onErased(m userErased) {
 	defer close(m.done)
 	e.erased = true
 	if !isOpen(e.client.conn) { // the connection may have closed before the endpoint was notified
-		e.client.onDetach(detach{e.client.epoch})
+		e.client.onDetach(detach{epoch: e.client.epoch})
 	}
 	e.endIfErased()
 }
@@ -241,7 +243,7 @@ func (e *endpoint) signOut() {
 		return &messages.Subscribe{Endpoint: e.key.ID, Replace: true, End: true, Gateway: gateway, Attached: openedAt, Write: at}
 	})
 	e.session.alive = false
-	e.client.onDetach(detach{e.client.epoch})
+	e.client.onDetach(detach{epoch: e.client.epoch})
 	e.end()
 	f := &farewell{conn: conn, id: m.id, pending: len(writes)}
 	if m.id == 0 {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/actors/internal/env"
+	"rollcall/internal/ending"
 	"rollcall/shard"
 	"rollcall/wheel"
 )
@@ -64,6 +65,20 @@ func (c *connection) silent() bool { return !c.silentSince.IsZero() }
 
 // absent reports whether the device is asleep or silent, although its connection is open.
 func (c *connection) absent() bool { return c.silent() || !c.sleptAt.IsZero() }
+
+// ending returns why the device is absent, or ending.Unknown if it is present. Sleep and silence go first, because the
+// connection often ends as their result.
+func (c *connection) ending() ending.Cause {
+	switch {
+	case !c.sleptAt.IsZero():
+		return ending.Asleep
+	case c.silent():
+		return ending.Silent
+	case c.conn == nil:
+		return c.lostBy
+	}
+	return ending.Unknown
+}
 
 // onSleep handles a device's report that it sleeps or has woken. A sleeping device's session ends as if the connection
 // were lost, and is restored when the device wakes.

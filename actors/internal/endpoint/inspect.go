@@ -133,7 +133,7 @@ const (
 type Progress struct {
 	Status DeliveryStatus
 	Why    string
-	Lag    time.Duration // the age of the change, if Status is Lagging
+	Lag    time.Duration // how long the device has waited for the change, if Status is Lagging
 }
 
 // Delivery is the Progress of a change towards one endpoint.
@@ -172,7 +172,7 @@ func (g *Gateway) Deliveries(ctx context.Context, u presence.UserID, version pre
 			return nil
 		}
 		if p.Status == Lagging && version != 0 {
-			p.Lag = max(g.Now().Sub(c.made()), 0)
+			p.Lag = max(g.Now().Sub(c.awaitedSince(e)), 0)
 		}
 		return &Delivery{e.key, e.client.device, p}
 	})
@@ -187,6 +187,22 @@ type trackedChange struct {
 }
 
 func (c *trackedChange) made() time.Time { return time.UnixMilli(c.version.Millis()) }
+
+// awaitedSince returns when the endpoint began to wait for the change. That is later than the change itself if the
+// client connected, or began to watch the user, after it.
+func (c *trackedChange) awaitedSince(e *endpoint) time.Time {
+	since := time.UnixMilli(e.client.attachedAt)
+	for held := range e.queue.All() {
+		if held.Value.of == c.watched {
+			since = held.Since
+			break
+		}
+	}
+	if since.Sub(c.made()) < queueClockStep {
+		return c.made()
+	}
+	return since
+}
 
 // progress returns the status of the change for an endpoint that watches the user. got is the newest version that the
 // endpoint has received, and may still be in its queue.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/actors/internal/write"
+	"rollcall/internal/ending"
 	"rollcall/internal/inbound"
 	"rollcall/internal/order"
 	"rollcall/messages"
@@ -46,6 +47,11 @@ const (
 	CloseEnded                             // the client signed out
 )
 
+// endings has the cause of a device's end for the close reasons after which its lease runs out.
+var endings = map[CloseReason]ending.Cause{
+	CloseSlow: ending.Slow, CloseSilent: ending.Silent, CloseGoingAway: ending.NodeShutdown, CloseProtocol: ending.Refused,
+}
+
 // Answer is the result of a client's request.
 type Answer struct {
 	Err      error  // *messages.Error or nil
@@ -75,8 +81,11 @@ type (
 		link *Link
 		err  error
 	}
-	detach struct{ epoch uint32 }
-	ack    struct {
+	detach struct {
+		epoch uint32
+		cause ending.Cause
+	}
+	ack struct {
 		epoch uint32
 		seq   uint64
 	}
@@ -233,7 +242,11 @@ func (l *Link) Bye(id uint64) error {
 }
 
 // Closed reports that the connection has ended. The endpoint waits EndpointGrace for the client to reconnect.
-func (l *Link) Closed() { l.endpoint.mailbox.PostOwn(detach{l.epoch}) }
+func (l *Link) Closed() { l.ClosedBecause(ending.Unknown) }
+
+// ClosedBecause is like Closed for a front end that knows the cause. If the client does not return, the user's history
+// names it.
+func (l *Link) ClosedBecause(cause ending.Cause) { l.endpoint.mailbox.PostOwn(detach{l.epoch, cause}) }
 
 // StampedLink is a Link for one write that the front end has already stamped with System.NewWrite. The methods of Link
 // itself stamp a write at the time of the call.

@@ -216,7 +216,7 @@ func (d *deviceSession) lease(until time.Time) {
 func (d *deviceSession) publication(m presence.Mutation, now time.Time) (p devicePublish) {
 	e := d.endpoint
 	p.Publish = write.Publish{Device: e.key.ID, Mutations: []presence.Mutation{m}, Received: now}
-	p.Gateway, p.Attached = e.gw.Node.Name, e.client.openedAt
+	p.Gateway, p.Attached, p.Ending = e.gw.Node.Name, e.client.openedAt, e.client.ending()
 	return p
 }
 
@@ -301,7 +301,7 @@ func (d *deviceSession) send(w order.Write, p devicePublish, wanted func() bool,
 
 func (d *deviceSession) sendNow(q *queuedPublish) {
 	e := d.endpoint
-	d.queue.busy = true
+	d.queue.busy, q.Ending = true, e.client.ending()
 	if q.Again {
 		q.Known = q.session.stamp
 	}

@@ -8,6 +8,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster/topology"
+	"rollcall/internal/ending"
 	"rollcall/internal/order"
 	"rollcall/limit"
 	"rollcall/messages"
@@ -22,6 +23,7 @@ type devices struct {
 
 	connected []deviceGateway // oldest first
 	ended     *[]endedSession // sessions whose lease expired, oldest first; nil if there was none
+	endings   endings         // why devices are absent
 	overdueAt int64           // when an expired lease was first extended because of queued logins, in unix ms; 0 if none is
 	rates     *rates          // nil until the user publishes
 }
@@ -75,7 +77,7 @@ func (d *devices) outdatedUpkeep(m *write.Message, now time.Time) bool {
 
 // note records the gateway that an applied publish came from. A new session always counts, even if its connection looks
 // older, because that gateway's clock may be slow.
-func (d *devices) note(m *write.Message) {
+func (d *devices) note(m *write.Message, now time.Time) {
 	if m.Gateway == "" || !d.record.env.IsMember(m.Gateway) {
 		return
 	}
@@ -85,6 +87,7 @@ func (d *devices) note(m *write.Message) {
 	if !d.movedOn(m.Device, m.Gateway, m.Attached) || slices.ContainsFunc(m.Mutations, putsSession) {
 		h := d.put(m.Device, m.Gateway)
 		h.attachedAt = max(h.attachedAt, m.Attached)
+		d.endings.note(m, now)
 		h.leaving = slices.ContainsFunc(m.Mutations, func(x presence.Mutation) bool {
 			return x.Op == presence.Lease && x.Expires < receivedAt(m).Add(env.LeaseTime).UnixMilli()
 		})
@@ -139,6 +142,7 @@ func (d *devices) onGatewaysLost(m *gatewaysLost, now time.Time) (found bool) {
 		gone := slices.Contains(m.names, h.gateway.name)
 		if gone {
 			d.shortenLease(h.endpoint, now, until)
+			d.endings.add(newEnding(h.endpoint, ending.NodeLost, h.gateway.name, now))
 			found = true
 		}
 		return gone

@@ -176,6 +176,11 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 	}
 	f.blocks = blocksOf(f.elements)
 	f.elements = append(f.elements, u.devices.restoreSessions(alive, now)...)
+	for _, e := range m.Endings {
+		if u.devices.find(e.Endpoint) == nil { // otherwise this owner has newer word from the device's gateway
+			u.devices.endings.add(e)
+		}
+	}
 	u.devices.adopt(m.Hosts, now)
 	u.devices.adoptLeases(elements, now)
 	f.announceAlways = u.adoptState(m, now)

@@ -37,7 +37,7 @@ func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 		w.reply(ctx, &messages.Published{Error: write.Status(err)})
 		return
 	}
-	u.devices.note(m)
+	u.devices.note(m, now)
 	w.received, w.refusal = m.Received, write.Status(err)
 	if m.Gateway != "" {
 		w.stamp = u.record.stampOf(m.Device)
@@ -281,7 +281,7 @@ func (u *user) onErase(ctx actor.Context, m *messages.Erase) {
 	}
 	f.elements = r.Erase(at)
 	f.blocks = blocksOf(f.elements)
-	u.devices.ended = nil
+	u.devices.ended, u.devices.endings = nil, endings{}
 	u.commit(f)
 	u.settle(u.owner.Now())
 }

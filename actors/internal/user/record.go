@@ -155,10 +155,12 @@ func (u *user) endLeases(now time.Time) {
 	}
 	u.devices.extendLeases(now)
 	u.devices.awaitLogins(now)
+	u.devices.forgetEndings()
 	over := false
 	for _, e := range r.Kind(presence.KindSession) {
 		if s, ok := e.Value.(presence.Session); ok && s.Leased && !e.Live(now) {
 			u.devices.remember(e.Key, s)
+			u.devices.noteExpired(e)
 			over = true
 		}
 	}
@@ -437,6 +439,9 @@ func (u *user) addSource(m *messages.Sources, e presence.Element) {
 		if h := u.devices.find(endpoint); h != nil {
 			m.Gateways = append(m.Gateways, make([]string, len(m.Elements)-len(m.Gateways))...)
 			m.Gateways = append(m.Gateways, topology.NodeOf(h.gateway.name))
+		}
+		if end := u.devices.endings.find(endpoint); end != nil {
+			m.Endings = append(m.Endings, end)
 		}
 	}
 	m.Elements = append(m.Elements, messages.FromElement(e))

@@ -374,7 +374,7 @@ func (u *user) tryHandoff() {
 	}
 	a := &messages.Adopt{
 		Version: uint64(u.record.version), State: messages.FromState(u.record.state), Told: uint64(u.watchers.announced),
-		Registrations: u.watchers.registrations(),
+		Registrations: u.watchers.registrations(), Endings: u.devices.endings.all(),
 	}
 	for _, e := range u.record.Elements() {
 		a.Elements = append(a.Elements, messages.FromElement(e))

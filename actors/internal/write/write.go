@@ -14,6 +14,7 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
+	"rollcall/internal/ending"
 	"rollcall/internal/inbound"
 	"rollcall/internal/order"
 	"rollcall/messages"
@@ -271,6 +272,7 @@ type Origin struct {
 	ID       uint64         // increases per device and gateway; owners of earlier releases order publishes by it
 	Again    bool           // the endpoint is re-sending its session, which applies only if the owner has none or one older than Known
 	Known    presence.Stamp // the stamp under which the renewed or repeated session is stored; zero if unknown
+	Ending   ending.Cause   // why the device is absent; zero if it is present or the cause is unknown
 }
 
 // Message builds the *Message for the user's actor with the given stamp. Its method value is a Request.
@@ -323,7 +325,7 @@ type Message struct {
 func (m *Message) Wire() proto.Message {
 	wire := &messages.Publish{
 		Device: m.Device, Received: m.Received, Gateway: m.Gateway, Attached: m.Attached, Id: m.ID, Again: m.Again,
-		Trace: m.Trace, Write: m.Write, Stamp: uint64(m.Known.Version), StampNode: m.Known.Node,
+		Trace: m.Trace, Write: m.Write, Stamp: uint64(m.Known.Version), StampNode: m.Known.Node, Ending: uint32(m.Ending),
 	}
 	for _, x := range m.Mutations {
 		wire.Mutations = append(wire.Mutations, messages.FromMutation(x))
@@ -335,7 +337,10 @@ func (m *Message) Wire() proto.Message {
 func FromWire(wire *messages.Publish) (m *Message, err error) {
 	m = &Message{
 		Mutations: make([]presence.Mutation, len(wire.Mutations)), Device: wire.Device, Received: wire.Received, Trace: wire.Trace, Write: wire.Write,
-		Origin: Origin{wire.Gateway, wire.Attached, wire.Id, wire.Again, presence.Stamp{Version: presence.Version(wire.Stamp), Node: wire.StampNode}},
+		Origin: Origin{
+			Gateway: wire.Gateway, Attached: wire.Attached, ID: wire.Id, Again: wire.Again, Ending: ending.FromWire(wire.Ending),
+			Known: presence.Stamp{Version: presence.Version(wire.Stamp), Node: wire.StampNode},
+		},
 	}
 	for i, x := range wire.Mutations {
 		if m.Mutations[i], err = messages.ToMutation(x); err != nil {

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"rollcall/gateway/auth"
@@ -255,4 +256,18 @@ func Find(login string) (Person, bool) {
 		return Person{}, false
 	}
 	return Demo[i], true
+}
+
+// Named is like Find for a user on a command line. It ignores letter case, and accepts the GUID of the person's tenant
+// and a slash in front of the login.
+func Named(text string) (Person, bool) {
+	head, login, hasTenant := strings.Cut(presence.PlainID(text), "/")
+	if !hasTenant {
+		return Find(strings.ToLower(head))
+	}
+	p, ok := Find(strings.ToLower(login))
+	if tenant, err := presence.ParseTenant(head); !ok || err != nil || tenant != p.Tenant {
+		return Person{}, false
+	}
+	return p, true
 }

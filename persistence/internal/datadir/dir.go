@@ -62,36 +62,37 @@ func Entries(dir string) ([]string, error) {
 	return names, nil
 }
 
-// Reset renames a store's directory to <dir>.broken-<time> and creates an empty one in its place.
-func Reset(dir string) error {
+// Reset renames a store's directory to <dir>.broken-<time> and creates an empty one in its place. It returns the
+// new name, or "" if nothing was moved.
+func Reset(dir string) (aside string, err error) {
 	dir = filepath.Clean(dir)
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		return nil
+		return "", nil
 	}
 	lock, err := Lock(dir)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer func() { _ = lock.Close() }() // nothing was written
 	names, err := Entries(dir)
 	if err != nil || len(names) == 0 {
-		return err
+		return "", err
 	}
 	if !slices.Contains(names, IdentityFile) && !slices.Contains(names, BadgerDir) {
-		return Refuse(dir, ErrForeign, RemedyDir, "it holds %q", names[0])
+		return "", Refuse(dir, ErrForeign, RemedyDir, "it holds %q", names[0])
 	}
-	aside := dir + ".broken-" + time.Now().UTC().Format("20060102T150405.000Z")
+	aside = dir + ".broken-" + time.Now().UTC().Format("20060102T150405.000Z")
 	err = os.Rename(dir, aside)
 	if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV) {
-		return Refuse(dir, ErrAccess, "move its content away by hand", "it is a mount point: %v", err)
+		return "", Refuse(dir, ErrAccess, "move its content away by hand", "it is a mount point: %v", err)
 	}
 	if err != nil {
-		return fmt.Errorf("persistence: move %s aside: %w", dir, err)
+		return "", fmt.Errorf("persistence: move %s aside: %w", dir, err)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
-		return fmt.Errorf("persistence: recreate %s: %w", dir, err)
+		return aside, fmt.Errorf("persistence: recreate %s: %w", dir, err)
 	}
-	return SyncDir(filepath.Dir(dir))
+	return aside, SyncDir(filepath.Dir(dir))
 }
 
 func KeepOwner(dir string) error {

@@ -68,6 +68,10 @@ components:
         lastActive: *time
         node: *string
         outcome: {type: string, x-extensible-enum: [won, lost, shown, upcoming, ended]}
+        ending: &ending
+          type: string
+          description: Why a device is absent or went offline without signing out. Missing if the cause is not recorded.
+          x-extensible-enum: [closed, dropped, silent, asleep, slow, refused, tokenExpired, tokenForbidden, revoked, deactivated, disconnected, nodeShutdown, nodeLost, nodePaused]
         reason: *string
     ExplainedViewer:
       type: object
@@ -87,6 +91,7 @@ components:
         activity: &activity {$ref: "#/components/schemas/Activity"}
         kind: {type: string, x-extensible-enum: [publish, lost, fade, expiry, calendar, policy, block, erase, merge, start]}
         cause: *string
+        ending: *ending
         node: *string
         gap: {type: boolean, description: Changes before this one are missing.}
     History: {type: object, required: [retention, entries], properties: {retention: *string, entries: {type: array, items: *change}}}

@@ -1,0 +1,233 @@
+package main
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+	"github.com/coder/websocket"
+
+	"rollcall/gateway/explain"
+	"rollcall/gateway/gatewaytest"
+	"rollcall/presence"
+)
+
+// available opens a WebSocket, and returns it once its device is shown as Available.
+func (o operated) available(token, endpoint string) *websocket.Conn {
+	ws, _, err := websocket.Dial(o.ctx, o.URL+"/v1/stream", nil) //nolint:bodyclose // the socket has it
+	o.must(err)
+	o.t.Cleanup(func() { _ = ws.CloseNow() })
+	o.must(ws.Write(o.ctx, websocket.MessageText, fmt.Appendf(nil, `{"type":"hello","token":%q,"endpoint":%q}`, token, endpoint)))
+	o.must(ws.Write(o.ctx, websocket.MessageText, []byte(`{"type":"publish","id":1,"source":"client","availability":"Available"}`)))
+	for frame := []byte(nil); !strings.Contains(string(frame), `"done"`); {
+		_, frame, err = ws.Read(o.ctx)
+		o.must(err)
+	}
+	go func() { // answers the node's close frame
+		for _, _, err := ws.Read(o.ctx); err == nil; _, _, err = ws.Read(o.ctx) {
+			continue
+		}
+	}()
+	return ws
+}
+
+func TestExplainNamesWhatEndedAConnection(t *testing.T) {
+	one := clusterOf(t)
+	edge := one.joinGateway()
+	ends := func(login, endpoint, want string) {
+		t.Helper()
+		got := one.until(".", func() string {
+			var r explain.Report
+			_, body := request(t, "GET", one.Admin+"/admin/v1/explain?user="+login, "", "")
+			one.must(json.Unmarshal([]byte(body), &r))
+			if i := slices.IndexFunc(r.Sources, func(s explain.Source) bool { return s.Name == "device "+endpoint }); i >= 0 {
+				return r.Sources[i].Ending
+			}
+			return ""
+		})
+		if got != want {
+			t.Errorf("%s: the ending is %s, want %s", endpoint, got, want)
+		}
+	}
+	alice := edge.User(t, "alice")
+	one.must(edge.available(alice, "tab").Close(websocket.StatusGoingAway, ""))
+	ends("alice", "tab", "closed")
+	one.must(edge.available(alice, "killed").CloseNow())
+	ends("alice", "killed", "dropped")
+	one.must(edge.available(alice, "rude").Write(one.ctx, websocket.MessageBinary, []byte{0}))
+	ends("alice", "rude", "refused")
+	for _, c := range [][2]string{{"disconnect alice", "disconnected"}, {"revoke alice", "revoked"}} {
+		edge.available(alice, c[1])
+		one.run(c[0])
+		ends("alice", c[1], c[1])
+	}
+	one.has(one.program("explain", "alice"), `device revoked .* after its token or API key was revoked`)
+
+	edge.available(edge.User(t, "bob"), "desk")
+	one.run("directory on")
+	one.run("directory import " + saveCSV(t, "Rollcall ID,Name,Active\n"+strings.TrimPrefix(gatewaytest.MRI(t, "bob"), "8:orgid:")+",Bob,no\n"))
+	ends("bob", "desk", "deactivated")
+
+	const leeway = time.Minute
+	ws := edge.available(edge.User(t, "carol"), "desk")
+	one.must(ws.Write(one.ctx, websocket.MessageText, fmt.Appendf(nil, `{"type":"token","token":%q}`, edge.UserFor(t, "carol", 3*time.Second-leeway))))
+	ends("carol", "desk", "tokenExpired")
+}
+
+func TestTopShowsNames(t *testing.T) {
+	one := clusterOf(t)
+	edge := one.joinGateway()
+	key := one.newKey("Lobby --scope read")
+	one.until("^200", func() string { return one.readAlice(key) })
+	one.run("directory on")
+	one.run("directory import " + saveCSV(t, "Rollcall ID,Name\n"+strings.TrimPrefix(gatewaytest.MRI(t, "bob"), "8:orgid:")+",Robert Listed\n"))
+	one.readAlice(one.User(t, "bob"))
+	edge.available(edge.User(t, "alice"), "desk")
+	for _, want := range []string{aliceID + `","name":"Alice`, `"name":"Robert Listed"`, keyID(key) + `","name":"Lobby"`} {
+		one.until(want, func() string { return one.adminGet("/admin/v1/top") })
+	}
+	one.has(one.program("top"), `(?s)Robert Listed\n.* Lobby\n`)
+}
+
+// userArguments returns each argument and flag of the program that names a user, as "COMMAND" or "COMMAND --FLAG".
+func userArguments(n *kong.Node) (found []string) {
+	namesUser := func(v *kong.Value) bool {
+		return slices.Contains([]string{"user", "users"}, v.Name) || v.Flag != nil && v.Flag.PlaceHolder == "USER"
+	}
+	if slices.ContainsFunc(n.Positional, namesUser) {
+		found = append(found, n.Path())
+	}
+	for _, f := range n.Flags {
+		if namesUser(f.Value) {
+			found = append(found, n.Path()+" --"+f.Name)
+		}
+	}
+	for _, child := range n.Children {
+		found = append(found, userArguments(child)...)
+	}
+	return found
+}
+
+func TestEveryCommandTakesAUserInTheSameForms(t *testing.T) {
+	t.Parallel()
+	n := startNamed(t)
+	alice, bob := n.token(aliceAddress), n.token("bob@example.com")
+	app := n.sign(`"aud":"a","sub":"bot","client_id":"bot","scope":"Presence.ReadWrite.All Presence.Read.All"`)
+	for _, token := range []string{alice, bob} {
+		n.answers("^200", token, "POST /v1/publish", `{"source":"app","key":"k","availability":"Busy","activity":"InACall"}`)
+	}
+	n.says(`^erased: BOB`, "erase", "BOB@example.com") // without a directory, the address is also tried in lower case
+	n.says(`never seen`, "explain", aliceLower)
+
+	var report struct{ User string }
+	if _, out := n.run("delivery", aliceAddress, "--json"); json.Unmarshal([]byte(out), &report) != nil {
+		t.Fatal(out)
+	}
+	tenant, mri, _ := strings.Cut(report.User, "/")
+	guid := strings.TrimPrefix(mri, "8:orgid:")
+	people := saveCSV(t, "Rollcall ID,Name,Email\n"+guid+",Alice,"+aliceAddress+"\n")
+	list := func() { n.says("ok$", "directory", "import", people) }
+	connect := func() { n.socket("", alice, `"batch"`, `{"type":"watch","id":1,"add":["bob@example.com"]}`) }
+	n.says("is on", "directory", "on")
+	list()
+	connect()
+	n.socket("", bob, `"batch"`, `{"type":"watch","id":1,"add":["`+aliceAddress+`"]}`)
+	n.answers("^20", alice, "POST /v1/me/keys", `{"name":"Lamp"}`)
+
+	forms := []string{strings.ToUpper(guid), report.User, strings.ToUpper(aliceAddress), tenant + "/" + aliceLower}
+	for i, form := range forms {
+		note := fmt.Sprint("note ", i)
+		n.says("ok$", "publish", "--server", n.url, "--token", app, "--user", form, "--note", note)
+		n.answers(note, bob, "GET /v1/presence?user="+guid, "")
+	}
+
+	// Each command prints Alice's GUID only if it has understood the user, which is its last argument.
+	cases := []struct {
+		argument, line string
+		before         func()
+	}{
+		{"explain", "explain --json", nil},
+		{"explain --viewer", "explain --json bob@example.com --viewer", nil},
+		{"delivery", "delivery --json", nil},
+		{"delivery --viewer", "delivery --json bob@example.com --viewer", nil},
+		{"devices", "devices --json", nil},
+		{"devices --about", "devices --json bob@example.com --about", nil},
+		{"connections", "connections --json", nil},
+		{"shards --of", "shards --json --of", nil},
+		{"keys list --user", "keys list --json --user", nil},
+		{"directory show", "directory show --json", nil},
+		{"watch", "watch --json-lines --server " + n.url + " --token " + bob, nil},
+		{"disconnect", "disconnect --json", connect},
+		{"revoke", "revoke --json --replace", nil},
+		{"directory remove", "directory remove --json", list},
+		{"erase", "erase --json", list},
+	}
+	// The first two name the demo user to act as. diagnose passes its user to explain unchanged.
+	covered := []string{"token --user", "watch --user", "diagnose --user", "publish --user"}
+	for _, c := range cases {
+		covered = append(covered, c.argument)
+		for _, form := range forms {
+			if c.before != nil {
+				c.before()
+			}
+			if got := n.firstLine(append(strings.Fields(c.line), form)); !strings.Contains(got, guid) {
+				t.Errorf("%s does not understand %s: %s", c.argument, form, got)
+			}
+		}
+	}
+	for _, argument := range userArguments(newParser(&commands{}).Model.Node) {
+		if !slices.Contains(covered, argument) {
+			t.Errorf("%q takes a user: add it to this test", argument)
+		}
+	}
+}
+
+// firstLine runs the program until it has printed one line on standard output, and returns that line.
+func (n namedNode) firstLine(args []string) string {
+	c := node(n.t, args...)
+	c.Env, c.Stderr = append(c.Env, "ROLLCALL_ADMIN="+n.admin), os.Stderr
+	out, err := c.StdoutPipe()
+	if err == nil {
+		err = c.Start()
+	}
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	line, _ := bufio.NewReader(out).ReadString('\n') // an error leaves the line empty
+	_, _ = c.Process.Kill(), c.Wait()                // only watch is still running
+	return line
+}
+
+func TestDemoUsersAreNamedInAnyCaseAndWithTheirTenant(t *testing.T) {
+	want := resolve("dave")
+	u, err := presence.ParseTarget(want.id, presence.TenantID{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, form := range []string{"DAVE", u.Tenant.String() + "/dave"} {
+		if p, _ := demo(form); resolve(form) != want || p.Login != "dave" {
+			t.Errorf("%s is %v, and signs in as %q", form, resolve(form), p.Login)
+		}
+	}
+	if form := u.Tenant.String() + "/alice"; resolve(form).id != form {
+		t.Errorf("%s is a user of another tenant: %v", form, resolve(form))
+	}
+}
+
+func TestResetDataLogsWhereTheStoreIs(t *testing.T) {
+	dir := t.TempDir()
+	for _, want := range []string{"found no store", "has moved the store aside"} {
+		t.Run(want, func(t *testing.T) {
+			_, log := loggingNode(t, dir, "--reset-data")
+			aside, _ := filepath.Glob(filepath.Join(dir, "data.broken-*"))
+			wantParts(t, log(), append(aside, want)...)
+		})
+	}
+}
