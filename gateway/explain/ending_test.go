@@ -134,7 +134,7 @@ func TestDeathOfTheDevicesNodeIsNamed(t *testing.T) {
 				}
 				w.boot(gateway)
 				w.members(other, third, gateway)
-w.activate()
+				w.activate()
 				wait(2 * time.Minute)
 				if node := w.ask(Question{}).Sources[0].Node; node != gateway.self.ID {
 					w.t.Errorf("the device was at %s, not at %s", gateway.self.ID, node)
@@ -152,7 +152,7 @@ func TestLiveNodeIsNotBlamedForTheOwnersDeath(t *testing.T) {
 		wait(time.Second)
 		owner.stop()
 		w.members(gateway, third)
-w.activate()
+		w.activate()
 		wait(2 * time.Minute)
 		if r := w.ask(Question{}); !strings.HasSuffix(r.Summary, "lost its connection.") {
 			w.t.Error(r.Summary)
