@@ -88,12 +88,16 @@ func TestTopShowsNames(t *testing.T) {
 	one.until("^200", func() string { return one.readAlice(key) })
 	one.run("directory on")
 	one.run("directory import " + saveCSV(t, "Rollcall ID,Name\n"+strings.TrimPrefix(gatewaytest.MRI(t, "bob"), "8:orgid:")+",Robert Listed\n"))
-	one.readAlice(one.User(t, "bob"))
-	edge.available(edge.User(t, "alice"), "desk")
+	one.has(one.answer("POST", "/v1/publish", one.App(t), `{"user":"`+gatewaytest.MRI(t, "bob")+`","source":"note","note":"x"}`), "^200")
+	edge.readAlice(edge.User(t, "alice"))
 	for _, want := range []string{aliceID + `","name":"Alice`, `"name":"Robert Listed"`, keyID(key) + `","name":"Lobby"`} {
 		one.until(want, func() string { return one.adminGet("/admin/v1/top") })
 	}
 	one.has(one.program("top"), `(?s)Robert Listed\n.* Lobby\n`)
+	one.program("erase", "alice")
+	if top := one.adminGet("/admin/v1/top"); !strings.Contains(top, aliceID) || strings.Contains(top, "Alice") {
+		t.Errorf("an erasure should keep the counts and remove the name: %s", top)
+	}
 }
 
 // userArguments returns each argument and flag of the program that names a user, as "COMMAND" or "COMMAND --FLAG".

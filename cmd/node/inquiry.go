@@ -78,8 +78,11 @@ func shortUser(id string) string {
 }
 
 func lagCell(ms int64) string {
-	if ms == 0 {
+	switch {
+	case ms == 0:
 		return ""
+	case ms < 1000: // in seconds too, so that a short lag does not look like the largest of its column
+		return fmt.Sprintf("%gs", float64(ms)/1000)
 	}
 	return (time.Duration(ms) * time.Millisecond).String()
 }

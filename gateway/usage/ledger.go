@@ -51,6 +51,23 @@ func (l *Ledger) Refused(from netip.Addr) {
 	l.add(keys{Addresses: addressKey(from)}, "", counts{Refusals: 1})
 }
 
+// ForgetName removes a user's name from the counts so far, and keeps the counts.
+func (l *Ledger) ForgetName(u presence.UserID) {
+	l.Collect() // the meters of open connections would otherwise add the name again
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	k := userKey(u)
+	for _, m := range l.minutes {
+		for what := range m.of[Users] {
+			entries := m.of[Users][what].entries
+			if e, ok := entries[k]; ok {
+				e.name = ""
+				entries[k] = e
+			}
+		}
+	}
+}
+
 func (l *Ledger) add(to keys, userName string, c counts) {
 	names := [kinds]string{Users: userName}
 	l.mu.Lock()

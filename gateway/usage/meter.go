@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"sync/atomic"
@@ -103,7 +104,7 @@ func (m *Meter) keys() (k keys, userName string) {
 	if id.App != "" {
 		k[Applications] = key{id.Tenant, id.App}
 	}
-	return k, id.UserName
+	return k, cmp.Or(id.UserName, id.Name)
 }
 
 type meterKey struct{}

@@ -98,6 +98,7 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 }
 
 func (l *localNode) localErased(ctx context.Context, u presence.UserID) (struct{}, error) {
+	l.front.Usage.ForgetName(u)
 	// This node may know a key or link that the erasing node has missed.
 	_, errKeys := l.actors.Keys().Erase(ctx, u)
 	_, errLinks := l.actors.Connectors().Erase(ctx, u)
