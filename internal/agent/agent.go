@@ -60,7 +60,11 @@ func Run(ctx context.Context, c Config) error {
 	defer a.endSession()
 	for {
 		r, err := a.sensors.Next(ctx, a.wake)
-		if err != nil || r.LoggedOut || c.Folder.stopRequested() {
+		if err != nil || c.Folder.stopRequested() {
+			return nil
+		}
+		if r.LoggedOut {
+			c.Log.Info("the desktop session has ended, so the agent ends too")
 			return nil
 		}
 		a.step(ctx, r)
@@ -75,6 +79,9 @@ func (a *agent) step(ctx context.Context, r sense.Reading) {
 		a.desktop.Republish()
 	}
 	step := a.desktop.Observe(r.Reading)
+	if step.Wait {
+		a.sensors.Soon()
+	}
 	if a.session != nil {
 		if !a.session.send(ctx, step) {
 			a.desktop.Republish()

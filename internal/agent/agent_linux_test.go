@@ -163,6 +163,28 @@ func TestSleep(t *testing.T) {
 	f.sees(presence.ActAvailable)
 }
 
+func TestNoStateFromBeforeArrivingIsShown(t *testing.T) {
+	f := newOffice(t, gatewaytest.Options{})
+	folder := agent.Folder(t.TempDir())
+	f.signIn(folder, f.node.URL, "laptop")
+	var faded atomic.Bool
+	carol, err := client.Dial(t.Context(), client.Config{Server: f.node.URL, Token: client.StaticToken(f.node.User(t, "carol")), OnChange: func(p client.Presence) {
+		if p.Activity == presence.ActInactive {
+			faded.Store(true)
+		}
+	}})
+	must(t, err)
+	defer func() { _ = carol.Close() }()
+	must(t, carol.Watch(t.Context(), gatewaytest.MRI(t, "alice")))
+
+	f.shell.SetIdleOnce(6 * time.Minute)
+	run(t, config(t, folder))
+	f.sees(presence.ActAvailable)
+	if faded.Load() {
+		t.Error("the person was shown as idle on arriving")
+	}
+}
+
 func TestWithoutIdleTimeThePersonFades(t *testing.T) {
 	f := newOffice(t, gatewaytest.Options{})
 	f.shell.Stop()
@@ -229,7 +251,7 @@ func TestARevokedKeyAsksForASignIn(t *testing.T) {
 	run(t, config(t, folder))
 	f.sees(presence.ActAvailable)
 	f.asAlice("DELETE", "/v1/me/keys/"+k.ID, "", nil)
-	if s := untilStatus(t, folder, agent.SignInNeeded); s.Problem == "" || strings.Contains(s.Problem, k.Secret) {
+	if s := untilStatus(t, folder, agent.SignInNeeded); !strings.Contains(s.Problem, "ask your administrator") || strings.Contains(s.Problem, k.Secret) {
 		t.Errorf("status: %+v", s)
 	}
 	if got := f.shell.Notifications(); strings.Count(got, "rollcall agent login") != 1 {

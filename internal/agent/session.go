@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
@@ -140,7 +141,7 @@ func (s *session) state() (Connection, error) {
 	case errors.Is(state.Err, account.ErrSignedOut):
 		return SignInNeeded, state.Err
 	case s.refused():
-		return SignInNeeded, s.failure
+		return SignInNeeded, fmt.Errorf("your access has ended, or this sign-in is no longer valid; if you cannot sign in again, ask your administrator (%w)", s.failure)
 	}
 	return Connecting, cmp.Or(state.Err, s.failure)
 }

@@ -71,13 +71,14 @@ func start(t testing.TB, debianPackage, program string, args ...string) (out *bu
 }
 
 // StartBus runs the D-Bus daemon that serves as both the system bus and the session bus. Call Isolate first.
-func StartBus(t testing.TB) {
+func StartBus(t testing.TB) (stop func()) {
 	config := filepath.Join(t.TempDir(), "bus.conf")
 	must(t, os.WriteFile(config, []byte(`<busconfig><listen>`+os.Getenv("DBUS_SESSION_BUS_ADDRESS")+`</listen><auth>EXTERNAL</auth>
 <policy context="default"><allow send_destination="*"/><allow receive_sender="*"/><allow own="*"/></policy></busconfig>`), 0o600))
-	out, _ := start(t, "dbus-daemon", "dbus-daemon", "--config-file="+config, "--nofork", "--print-address")
+	out, stop := start(t, "dbus-daemon", "dbus-daemon", "--config-file="+config, "--nofork", "--print-address")
 	_, err := out.ReadString('\n')
 	must(t, err)
+	return stop
 }
 
 // Display is an X server.

@@ -115,6 +115,11 @@ func (l *Logind) Request(signal string) {
 	must(l.t, l.conn.Emit(sessionPath, "org.freedesktop.login1.Session."+signal))
 }
 
+// RemoveSession announces that the session with the given object path has ended. The person's own ends in "_37".
+func (l *Logind) RemoveSession(path dbus.ObjectPath) {
+	must(l.t, l.conn.Emit(loginPath, "org.freedesktop.login1.Manager.SessionRemoved", "7", path))
+}
+
 // PrepareForSleep announces sleep, or with false waking.
 func (l *Logind) PrepareForSleep(sleeping bool) {
 	must(l.t, l.conn.Emit(loginPath, "org.freedesktop.login1.Manager.PrepareForSleep", sleeping))
@@ -126,6 +131,7 @@ type Shell struct {
 	screenSaver   string
 	active        bool
 	input         time.Time
+	inputFollows  bool // there is input right after the next query of the idle time
 	notifications []string
 }
 
@@ -144,7 +150,11 @@ func StartShell(t testing.TB, screenSaver string) *Shell {
 		s.export("/org/gnome/Mutter/IdleMonitor/Core", "org.gnome.Mutter.IdleMonitor", map[string]any{"GetIdletime": func() (uint64, *dbus.Error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return uint64(time.Since(s.input).Milliseconds()), nil
+			idle := time.Since(s.input)
+			if s.inputFollows {
+				s.input, s.inputFollows = time.Now(), false
+			}
+			return uint64(idle.Milliseconds()), nil
 		}})
 		s.own("org.gnome.Mutter.IdleMonitor")
 	}
@@ -175,6 +185,13 @@ func (s *Shell) SetIdle(idle time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.input = time.Now().Add(-idle)
+}
+
+// SetIdleOnce is like SetIdle, but the person touches the keyboard right after the next query.
+func (s *Shell) SetIdleOnce(idle time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.input, s.inputFollows = time.Now().Add(-idle), true
 }
 
 // SetLocked locks or unlocks the screen.

@@ -25,6 +25,7 @@ type Step struct {
 	Publish *Device // nil if the node already has the device's state
 	Active  bool    // report that there was input
 	Sleep   bool    // announce that the device sleeps
+	Wait    bool    // send nothing yet, and take the next reading soon
 }
 
 // Device is the state to publish for the computer.
@@ -52,6 +53,9 @@ const (
 	idleAfter = 5 * time.Minute
 	// slack allows for the time between a sensor's measurement and Reading.At.
 	slack = 500 * time.Millisecond
+	// arrivalTime is how long the first state after a start or after waking waits for input. Somebody who has just sat
+	// down would otherwise be shown as idle or away first.
+	arrivalTime = 3 * time.Second
 )
 
 // Desktop remembers the readings of one computer and what has been published for it. The zero value is ready to use.
@@ -59,6 +63,7 @@ type Desktop struct {
 	last      Reading
 	input     time.Time // the last input on the wall clock, which keeps running while the computer sleeps
 	published Device    // without Idle; the zero value if the node may not have the state
+	waitUntil time.Time // the end of the wait for input after a start or after waking; zero once it is over
 }
 
 // Observe records a reading and returns the requests that it calls for.
@@ -69,6 +74,14 @@ func (d *Desktop) Observe(r Reading) Step {
 	if r.Asleep && before.Asleep { // any request would wake the device at the node
 		return Step{}
 	}
+	if before.At.IsZero() || before.Asleep {
+		d.waitUntil = r.At.Add(arrivalTime)
+		d.Republish() // publishing also ends the sleep at the node
+	}
+	if state := d.State(); (state == Active || state == Idle) && d.idle() > arrivalTime && r.At.Before(d.waitUntil) {
+		return Step{Wait: true}
+	}
+	d.waitUntil = time.Time{}
 	want := Device{Availability: presence.Available, Activity: presence.ActAvailable}
 	switch d.State() {
 	case Asleep, Locked:
@@ -77,7 +90,7 @@ func (d *Desktop) Observe(r Reading) Step {
 		want = Device{Availability: presence.Busy, Activity: presence.ActInACall}
 	}
 	step := Step{Sleep: r.Asleep}
-	if want != d.published || before.Asleep { // publishing also ends the sleep at the node
+	if want != d.published {
 		d.published = want
 		want.Idle = d.idle()
 		step.Publish = &want

@@ -20,7 +20,14 @@ func TestSteps(t *testing.T) {
 			6m 5m57s -> idle:
 			6m5s 1s -> active: input`,
 		"a start is no input": `
-			0s 20m -> idle: Available/Available idle 20m0s`,
+			0s 20m -> idle: wait
+			3s 20m3s -> idle: Available/Available idle 20m3s`,
+		"input just after the start or after waking is the first state": `
+			0s 20m -> idle: wait
+			1s 0s -> active: Available/Available idle 0s
+			2s 1s asleep -> asleep: Away/Away idle 1s sleep
+			1h 59m59s -> idle: wait
+			1h1s 0s -> active: Available/Available idle 0s`,
 		"input on the lock screen is not reported, and unlocking is input": `
 			0s 0s -> active: Available/Available idle 0s
 			5s 5s locked -> locked: Away/Away idle 5s
@@ -79,6 +86,9 @@ func play(d *rules.Desktop, given string) string {
 	}
 	if step.Sleep {
 		text += " sleep"
+	}
+	if step.Wait {
+		text += " wait"
 	}
 	return text
 }

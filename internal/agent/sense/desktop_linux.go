@@ -64,7 +64,8 @@ func (d *desktop) read(ctx context.Context) (r Reading) {
 		}
 	}
 	d.readLock(&r)
-	r.Asleep, r.LoggedOut = d.login.asleep(), d.login.closing
+	// Not every logout reaches logind or signals the agent, but the X server and the session bus end only with the desktop.
+	r.Asleep, r.LoggedOut = d.login.asleep(), d.login.closing || d.session.lost || d.x11.lost
 	if d.login.owner != "" {
 		r.Means.Sleep = "logind"
 	}

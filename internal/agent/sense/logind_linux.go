@@ -45,6 +45,8 @@ func (l *logind) handle(s *dbus.Signal) {
 		if sleeping, _ := flag(s); sleeping {
 			l.sleepNotice = time.Now()
 		}
+	case s.Name == loginManager+".SessionRemoved":
+		l.closing = l.closing || len(s.Body) == 2 && s.Body[1] == l.session
 	case s.Path == l.session && s.Name == loginSession+".Lock":
 		l.lockRequested = time.Now()
 	case s.Path == l.session && s.Name == loginSession+".Unlock":
@@ -94,10 +96,13 @@ func (l *logind) readSession(ctx context.Context) {
 	case errors.Is(err, context.DeadlineExceeded):
 		l.stale = true
 	case err != nil:
+		// The session can be gone before the signal of its removal has been handled.
+		e, _ := errors.AsType[dbus.Error](err)
+		l.closing = l.closing || e.Name == busName+".Error.UnknownObject"
 		l.session, l.locked = "", false
 	default:
 		l.locked = p["LockedHint"].Value() == true || p["Active"].Value() == false
-		l.closing = p["State"].Value() == "closing"
+		l.closing = l.closing || p["State"].Value() == "closing"
 	}
 }
 

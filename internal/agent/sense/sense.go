@@ -30,7 +30,7 @@ type Means struct {
 type Reading struct {
 	rules.Reading
 	Means     Means
-	LoggedOut bool // the login session has ended
+	LoggedOut bool // the login session or its desktop has ended
 }
 
 // longestSleepNotice is how long an announced sleep counts while the agent keeps running. After that the announcement
@@ -42,6 +42,7 @@ type Sensors struct {
 	desktop *desktop
 	tick    *time.Ticker
 	started bool
+	soon    bool // the next reading is due after shortInterval
 }
 
 // Open returns the sensors of the desktop on which the process runs.
@@ -54,13 +55,23 @@ func Open(o Options) *Sensors {
 // delayed until the next call, for a few seconds at most. The only error is that of ctx.
 func (s *Sensors) Next(ctx context.Context, wake <-chan struct{}) (Reading, error) {
 	if s.started {
-		s.desktop.wait(ctx, s.tick.C, wake)
+		due := s.tick.C
+		if s.soon {
+			due = time.After(shortInterval)
+		}
+		s.desktop.wait(ctx, due, wake)
 	}
-	s.started = true
+	s.started, s.soon = true, false
 	r := s.desktop.read(ctx)
 	r.At = time.Now()
 	return r, ctx.Err()
 }
+
+// shortInterval is the time until the next reading after a call of Soon.
+const shortInterval = 100 * time.Millisecond
+
+// Soon makes the next call of Next wait only for a moment instead of the interval.
+func (s *Sensors) Soon() { s.soon = true }
 
 // Notify shows a message on the desktop, if the desktop can show one. It does not wait for the person.
 func (s *Sensors) Notify(ctx context.Context, text string) { s.desktop.notify(ctx, text) }

@@ -140,7 +140,28 @@ func TestX11(t *testing.T) {
 	}
 	t.Setenv("WAYLAND_DISPLAY", "")
 	display.Stop()
-	until("the server's end", func(r Reading) bool { return !r.IdleKnown })
+	until("the server's end", func(r Reading) bool { return r.LoggedOut })
+}
+
+func TestTheEndOfTheSessionIsALogout(t *testing.T) {
+	desktoptest.Isolate(t)
+	stopBus := desktoptest.StartBus(t)
+	login := desktoptest.StartLogind(t)
+	loggedOut := func(r Reading) bool { return r.LoggedOut }
+	_, until := open(t, Options{Interval: never})
+	until("anything", anything)
+	login.RemoveSession("/org/freedesktop/login1/session/_38")
+	login.Request("Lock")
+	if until("the lock", locked).LoggedOut {
+		t.Error("the end of another session counts as a logout")
+	}
+	login.RemoveSession("/org/freedesktop/login1/session/_37")
+	until("the session's removal", loggedOut)
+
+	_, until = open(t, Options{Interval: never})
+	until("anything", anything)
+	stopBus()
+	until("the end of the session bus", loggedOut)
 }
 
 func TestMicrophone(t *testing.T) {

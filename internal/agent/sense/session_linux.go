@@ -26,12 +26,14 @@ type sessionBus struct {
 	stale      bool            // a signal has arrived since the last update
 	active     map[string]bool // for each running screen saver, whether it covers the screen
 	hasMonitor bool            // GNOME's IdleMonitor may be running
+	lost       bool            // the bus has closed the connection
 }
 
 // handle notes a signal, or the loss of the connection if s is nil.
 func (b *sessionBus) handle(s *dbus.Signal) {
 	if s == nil {
 		b.close()
+		b.lost = true
 	}
 	b.stale = true
 }

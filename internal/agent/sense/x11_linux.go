@@ -16,6 +16,7 @@ import (
 type x11 struct {
 	conn    *x11Conn       // nil while disconnected, and while a query has the connection
 	pending chan x11Answer // the answer of the running query; nil if there is none
+	lost    bool           // a connection that had worked has failed
 }
 
 type x11Conn struct {
@@ -26,6 +27,7 @@ type x11Conn struct {
 type x11Answer struct {
 	conn *x11Conn // nil if the query has failed
 	idle time.Duration
+	lost bool // the query has failed on a connection that had worked
 }
 
 // idle returns the time since the last input, and reports whether the server has answered. It connects only if probe is
@@ -46,7 +48,7 @@ func (x *x11) idle(probe bool) (time.Duration, bool) {
 	defer timeout.Stop()
 	select {
 	case a := <-x.pending:
-		x.conn, x.pending = a.conn, nil
+		x.conn, x.pending, x.lost = a.conn, nil, x.lost || a.lost
 		return a.idle, a.conn != nil && !late
 	case <-timeout.C:
 		return 0, false
@@ -57,7 +59,7 @@ var silenceX11 = sync.OnceFunc(func() { xgb.Logger.SetOutput(io.Discard) })
 
 // queryX11 sends exactly one answer. It connects first if conn is nil, and closes the connection after a failure.
 func queryX11(conn *x11Conn, answers chan<- x11Answer) {
-	var a x11Answer
+	a := x11Answer{lost: conn != nil}
 	defer func() {
 		_ = recover() // the library panics on a malformed reply, which counts as a failed query
 		if a.conn == nil && conn != nil {
@@ -82,7 +84,7 @@ func queryX11(conn *x11Conn, answers chan<- x11Answer) {
 		event, _ = conn.PollForEvent()
 	}
 	if info, err := screensaver.QueryInfo(conn.Conn, conn.root).Reply(); err == nil && info != nil {
-		a = x11Answer{conn, time.Duration(info.MsSinceUserInput) * time.Millisecond}
+		a = x11Answer{conn: conn, idle: time.Duration(info.MsSinceUserInput) * time.Millisecond}
 	}
 }
 
