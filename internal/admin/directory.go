@@ -127,14 +127,17 @@ func (a *directoryRoutes) showPerson(q *query) (*PersonReport, error) {
 	return report, err
 }
 
-// removePerson serves DELETE /admin/v1/directory/people. It leaves the user's presence, keys and connections alone.
+// removePerson serves DELETE /admin/v1/directory/people. It also removes the user's calendar links, because
+// nothing could hold them back afterwards if the person has left. It leaves presence, keys and connections alone.
 func (a *directoryRoutes) removePerson(q *query) (*PersonReport, error) {
 	report, u, err := a.findPerson(q)
 	if err != nil {
 		return nil, err
 	}
-	_, err = a.front.Directory.Apply(q.request.Context(), u.Tenant, directory.Change{DeletePeople: []presence.UserID{u}})
-	err = directories.ClientError(err)
+	if _, err = a.front.Actors.Connectors().Erase(q.request.Context(), u); err == nil {
+		_, err = a.front.Directory.Apply(q.request.Context(), u.Tenant, directory.Change{DeletePeople: []presence.UserID{u}})
+		err = directories.ClientError(err)
+	}
 	q.audit("person removed from the directory", "user", u.String(), "outcome", outcomeOf(err))
 	return report, err
 }

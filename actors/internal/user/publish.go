@@ -74,13 +74,19 @@ func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) 
 	}
 	u.devices.complete(m, ms)
 	r.noteUse()
-	f := &pendingCommit{replaced: r.blocks(ms)}
+	f := &pendingCommit{replaced: r.blocks(ms), clearsErased: r.clearsErased(ms)}
 	f.elements, err = r.Apply(ms, at, now)
 	if err != nil && (!errors.Is(err, presence.ErrNoSession) || len(ms) != 1 || ms[0].Op != presence.Clear) {
 		return nil, err
 	}
 	f.elements = r.leaveStamp(ms, at, f.elements)
 	return f, err
+}
+
+// clearsErased reports whether the user has been erased and ms only clears elements that have no value. Connectors send
+// such a publish when they notice that the user is gone.
+func (r *record) clearsErased(ms []presence.Mutation) bool {
+	return r.Erased() != 0 && !slices.ContainsFunc(ms, func(m presence.Mutation) bool { return m.Op != presence.Clear || r.Has(m.Key) })
 }
 
 // publishStamp returns the stamp of the elements that a publish changes, and reports whether the

@@ -204,6 +204,7 @@ type pendingCommit struct {
 	announced      bool
 	announceAlways bool  // announce the state even if it has not visibly changed
 	erases         bool  // the commit is an erasure, so the state loses its last-seen time
+	clearsErased   bool  // the commit only clears what an erasure has removed, so it needs no history entry
 	wholeRecord    bool  // elements contains the entire record
 	byTime         bool  // the commit holds only time-driven changes and no publish
 	cause          cause // the oldest publish in this commit
@@ -270,6 +271,7 @@ func (u *user) commit(f *pendingCommit) {
 		r.queued.adopted = append(r.queued.adopted, f.adopted...)
 		r.queued.announceAlways = r.queued.announceAlways || f.announceAlways
 		r.queued.erases = r.queued.erases || f.erases
+		r.queued.clearsErased = r.queued.clearsErased && f.clearsErased
 		r.queued.byTime = r.queued.byTime && f.byTime
 		if r.queued.cause.received == 0 {
 			r.queued.cause = f.cause
@@ -375,7 +377,7 @@ func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.
 	if len(f.blocks) > 0 {
 		changed = slices.DeleteFunc(slices.Clone(changed), func(e presence.Element) bool { return e.Key.Favourite() })
 	}
-	if !u.owner.KeepsHistory || r.policy().History == 0 || id == r.version && len(changed) == 0 {
+	if !u.owner.KeepsHistory || r.policy().History == 0 || id == r.version && (len(changed) == 0 || f.clearsErased) {
 		return nil
 	}
 	if r.withheld() { // record only that the user is no longer shown

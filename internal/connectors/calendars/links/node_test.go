@@ -83,3 +83,57 @@ func TestTwoConnectorsAndANode(t *testing.T) {
 	}
 	await(presence.ActAvailable)
 }
+
+func TestAPersonWhoIsRemovedOrErasedLeavesNothing(t *testing.T) {
+	t.Parallel()
+	n, transport := gatewaytest.Start(t, gatewaytest.Options{}), &http.Transport{}
+	defer transport.CloseIdleConnections()
+	web, user := &http.Client{Transport: transport}, gatewaytest.MRI(t, "alice")
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	operate := func(method, path, body string) {
+		t.Helper()
+		req, _ := http.NewRequest(method, n.Admin+"/admin/v1/"+path, strings.NewReader(body))
+		resp, err := web.Do(req)
+		must(resp, err)
+		if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK {
+			t.Fatalf("%s %s: %s", method, path, resp.Status)
+		}
+	}
+	alice, err := client.NewAPI(client.Config{Server: n.URL, Token: client.StaticToken(n.User(t, "alice")), HTTP: web})
+	must(alice, err)
+	app, err := client.NewAPI(client.Config{Server: n.URL, Token: client.StaticToken(n.App(t)), HTTP: web})
+	must(app, err)
+	operate("PUT", "directory?enabled=true", "")
+	operate("POST", "directory/import", "objectId,displayName,mail\n"+strings.TrimPrefix(user, "8:orgid:")+",Alice,alice@example.com")
+	link, err := alice.Connectors().AddLink(t.Context(), "https://calendar.example.com/a.ics")
+	must(link, err)
+	operate("DELETE", "directory/people?user=alice", "")
+	if parts, err := n.Front.Actors.Connectors().LinkParts(devissuer.HomeTenant, n.Front.Directory.Of(devissuer.HomeTenant), nil); len(parts) > 0 || err != nil {
+		t.Errorf("after the removal from the directory, the links are %v, %v", parts, err)
+	}
+
+	now := time.Now()
+	calendar := client.Calendar{Key: link.ID, Entries: []client.Entry{{Kind: presence.Meeting, Start: now.Add(time.Hour), End: now.Add(2 * time.Hour)}}}
+	linesAfter := func(s client.Source) int {
+		t.Helper()
+		if s != nil {
+			must(app.Publish(t.Context(), client.For{User: user, Source: s}))
+		}
+		e, err := app.Explain(t.Context(), client.ExplainOptions{User: user})
+		must(e, err)
+		return len(e.History)
+	}
+	linesAfter(calendar)
+	operate("POST", "erase?user=alice", "")
+	if before, after := linesAfter(nil), linesAfter(client.Cleared{Source: calendar}); after != before {
+		t.Errorf("clearing an erased calendar has made %d lines of history out of %d", after, before)
+	}
+	if before, after := linesAfter(calendar), linesAfter(client.Cleared{Source: calendar}); after != before+1 {
+		t.Errorf("clearing a new calendar has made %d lines of history out of %d", after, before)
+	}
+}
