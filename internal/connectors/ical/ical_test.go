@@ -344,3 +344,19 @@ func TestExpansionIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestASeriesWithARecurrenceID(t *testing.T) {
+	const copied = "RECURRENCE-ID:20260105T090000Z|DTSTART:20260105T120000Z|DURATION:PT1H|RRULE:FREQ=DAILY;COUNT=3"
+	const copies = "0105T1200/1h 0106T1200/1h 0107T1200/1h"
+	check(t, []example{
+		{"alone", file(vevent(copied)), copies},
+		{"with a cancelled instance", file(vevent("RECURRENCE-ID:20260106T120000Z|STATUS:CANCELLED"), vevent(copied)), "0105T1200/1h 0107T1200/1h"},
+		{"beside its original in Outlook", file(exchange, vevent(thrice), vevent(copied)),
+			"0105T0900/1h 0105T1200/1h 0106T0900/1h 0106T1200/1h 0107T0900/1h 0107T1200/1h"},
+		{"an override that repeats its master's rule", file(vevent(thrice), vevent(copied)), "0105T1200/1h 0106T0900/1h 0107T0900/1h"},
+	})
+	result := mustRead(t, file(vevent(monday+"|RRULE:FREQ=WEEKLY;COUNT=2"), vevent(copied)), year2026)
+	if got := spans(result.Occurrences); got != "0105T1200/1h 0112T0900/1h" || len(result.Problems) != 1 || result.Skipped != 0 {
+		t.Errorf("an override with a rule of its own: %s %v", got, result.Problems)
+	}
+}

@@ -30,7 +30,49 @@ func (r *reader) groupByUID(events []*event) [][]*event {
 			groups = append(groups, events[i:i+1:i+1])
 		}
 	}
+	for i := range groups {
+		var copies []*event
+		groups[i], copies = r.separateCopies(groups[i])
+		for _, e := range copies {
+			groups = append(groups, []*event{e})
+		}
+	}
 	return groups
+}
+
+// separateCopies handles the events of one UID that have both a RECURRENCE-ID and repeats. By RFC 5545 such an event is
+// one instance, but Outlook writes a series that was copied from an instance in this way, and shows all its repeats.
+//
+// If the UID has no master, the only such event becomes the master. Otherwise those from Outlook are returned as series
+// of their own. Other programs repeat the master's rule in an override, so there only a different rule is reported.
+func (r *reader) separateCopies(events []*event) (kept, copies []*event) {
+	var repeating []*event
+	for _, e := range events {
+		if e.recurrenceID.valid && len(e.rules)+len(e.dates) > 0 && !e.cancelled() {
+			repeating = append(repeating, e)
+		}
+	}
+	if len(repeating) == 0 {
+		return events, nil
+	}
+	masters := latestMasters(events)
+	if len(masters) == 0 && len(repeating) == 1 {
+		repeating[0].recurrenceID = moment{}
+		return events, nil
+	}
+	separate := map[*event]bool{}
+	for _, e := range repeating {
+		switch {
+		case e.calendar.fromWindows && !e.thisAndFuture:
+			e.recurrenceID, separate[e], copies = moment{}, true, append(copies, e)
+		case len(masters) == 0 || !slices.Equal(e.rules, masters[0].rules) || len(e.dates) > len(masters[0].dates):
+			r.report(e, "its own repeats are ignored, because it has a RECURRENCE-ID", false)
+		}
+	}
+	if len(copies) == len(events) {
+		return copies[:1], copies[1:]
+	}
+	return slices.DeleteFunc(events, func(e *event) bool { return separate[e] }), copies
 }
 
 func (e *event) cancelled() bool {
