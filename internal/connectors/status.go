@@ -15,8 +15,8 @@ import (
 	"rollcall/messages"
 )
 
-// minOutage is the smallest number of people whose problems count as a failure of the connector. They must also be half
-// of those whom it covers.
+// minOutage is the smallest number of people whose problems count as a failure of a connector that still works for
+// somebody. They must also be half of those whom it covers.
 const minOutage = 10
 
 // Status collects what a connector reports about itself and about single people. Its methods are cheap and safe for
@@ -27,6 +27,7 @@ const minOutage = 10
 type Status struct {
 	mu       sync.Mutex
 	people   int
+	sources  int
 	failures map[string]fault        // by part
 	problems map[subject]fault       // by person and link
 	snapshot *client.ConnectorReport // nil after a change
@@ -66,12 +67,12 @@ func (s *Status) Report(user, link string, err error) {
 	record(s, &s.problems, subject{user, link}, err)
 }
 
-// Serving records the number of people whom the connector covers.
-func (s *Status) Serving(people int) {
+// Serving records the number of people whom the connector covers, and the number of their calendars or phones.
+func (s *Status) Serving(people, sources int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.people != people {
-		s.people, s.snapshot = people, nil
+	if s.people != people || s.sources != sources {
+		s.people, s.sources, s.snapshot = people, sources, nil
 	}
 }
 
@@ -135,15 +136,8 @@ func (s *Status) summarize() *client.ConnectorReport {
 	for _, part := range slices.Sorted(maps.Keys(s.failures)) {
 		fail(part+": "+s.failures[part].text, s.failures[part].since)
 	}
-	affected := map[string]bool{}
-	for key, f := range s.problems {
-		if !f.partial {
-			affected[key.user] = true
-		}
-	}
-	if s.widespread(len(affected)) {
-		largest := groups[slices.IndexFunc(groups, func(g []client.ConnectorProblem) bool { return !g[0].Partial })]
-		fail(fmt.Sprintf("%d people are affected, most often by: %s", len(affected), largest[0].Text), merge(largest).Since)
+	if text, since := s.outage(groups); text != "" {
+		fail(text, since)
 	}
 	if len(texts) > 0 {
 		r.Failure = shorten(strings.Join(texts, "; "))
@@ -151,7 +145,34 @@ func (s *Status) summarize() *client.ConnectorReport {
 	return r
 }
 
-func (s *Status) widespread(people int) bool { return people >= minOutage && 2*people >= s.people }
+// outage describes the failure of the connector that its problems amount to, or returns an empty text if there is none.
+func (s *Status) outage(groups [][]client.ConnectorProblem) (text string, since time.Time) {
+	failed := slices.DeleteFunc(slices.Concat(groups...), func(p client.ConnectorProblem) bool { return p.Partial })
+	if people, since, ok := s.widespread(failed); ok {
+		return fmt.Sprintf("%d people are affected, most often by: %s", people, failed[0].Text), since
+	}
+	if s.sources == 0 || len(failed) < s.sources {
+		return "", time.Time{}
+	}
+	last := slices.MaxFunc(failed, func(a, b client.ConnectorProblem) int { return a.Since.Compare(b.Since) })
+	return "it works for nobody, most often because of: " + failed[0].Text, last.Since
+}
+
+// widespread reports whether the problems concern enough people to be an outage. It returns the number of people, and
+// the time at which they became enough. The older problems of a few people therefore do not date an outage.
+func (s *Status) widespread(problems []client.ConnectorProblem) (people int, since time.Time, ok bool) {
+	starts := map[string]time.Time{}
+	for _, p := range problems {
+		if start, seen := starts[p.User]; !seen || p.Since.Before(start) {
+			starts[p.User] = p.Since
+		}
+	}
+	enough := max(minOutage, (s.people+1)/2)
+	if len(starts) < enough {
+		return len(starts), time.Time{}, false
+	}
+	return len(starts), slices.SortedFunc(maps.Values(starts), time.Time.Compare)[enough-1], true
+}
 
 // groups returns the problems grouped by their cause. Full failures come before partial ones, and large groups before
 // small ones.
@@ -181,12 +202,17 @@ func (s *Status) groups() [][]client.ConnectorProblem {
 func (s *Status) fold(groups [][]client.ConnectorProblem) (rows []client.ConnectorProblem) {
 	for i, group := range groups {
 		room := messages.MaxConnectorProblems - len(rows) - 1
+		_, since, widespread := s.widespread(group)
 		switch {
 		case room == 0:
 			rest := merge(slices.Concat(groups[i:]...))
 			rest.Text = "other problems"
 			return append(rows, rest)
-		case len(group) > room || !group[0].Partial && s.widespread(len(group)):
+		case widespread && !group[0].Partial:
+			row := merge(group)
+			row.Since = since
+			rows = append(rows, row)
+		case len(group) > room:
 			rows = append(rows, merge(group))
 		default:
 			rows = append(rows, group...)

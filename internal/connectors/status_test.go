@@ -38,7 +38,7 @@ func TestAProblemKeepsItsStartUntilItIsCleared(t *testing.T) {
 
 func TestAnOutageIsOneRow(t *testing.T) {
 	var s Status
-	s.Serving(10_000)
+	s.Serving(10_000, 10_000)
 	for i := range 9_999 {
 		s.Report(fmt.Sprint(i), "", errors.New("503"))
 	}
@@ -52,9 +52,51 @@ func TestAnOutageIsOneRow(t *testing.T) {
 	}
 }
 
+func TestAnOutageIsNotDatedFromAnOlderProblem(t *testing.T) {
+	for _, people := range []int{2, 6, 15, 100} {
+		synctest.Test(t, func(t *testing.T) {
+			var s Status
+			s.Serving(people, people)
+			s.Report("0", "", errors.New("404"))
+			time.Sleep(time.Hour)
+			start := time.Now()
+			for _, text := range []string{"not reached", "503"} {
+				for i := range people {
+					s.Report(fmt.Sprint(i), "", errors.New(text))
+				}
+				r := s.Snapshot()
+				if last := r.Problems[len(r.Problems)-1]; !r.FailingSince.Equal(start) || !last.Since.Equal(start) {
+					t.Errorf("%d people, %s: failing since %v and a row since %v, want %v", people, text, r.FailingSince, last.Since, start)
+				}
+				time.Sleep(time.Hour)
+			}
+		})
+	}
+}
+
+func TestAConnectorThatWorksForNobodyFails(t *testing.T) {
+	var s Status
+	s.Serving(2, 3)
+	for _, step := range []struct {
+		user, link string
+		err        error
+		failure    string
+	}{
+		{"ann", "a", errors.New("401"), ""},
+		{"bob", "b", errors.New("401"), ""},
+		{"bob", "c", Partial(errors.New("skipped")), ""},
+		{"bob", "c", errors.New("404"), "it works for nobody, most often because of: 401"},
+		{"ann", "a", nil, ""},
+	} {
+		if s.Report(step.user, step.link, step.err); s.Snapshot().Failure != step.failure {
+			t.Errorf("after %+v: %q", step, s.Snapshot().Failure)
+		}
+	}
+}
+
 func TestAReportStaysWithinItsLimits(t *testing.T) {
 	var s Status
-	s.Serving(10_000)
+	s.Serving(10_000, 10_000)
 	for i := range 3000 {
 		s.Report(fmt.Sprint(i), "", Partial(fmt.Errorf("event %d\nwas skipped \xff%s", i, strings.Repeat("ä", 300))))
 	}

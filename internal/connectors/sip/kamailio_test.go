@@ -275,6 +275,13 @@ func TestKamailioRefusesAWrongPassword(t *testing.T) {
 	}
 }
 
+func TestWatchingNobodyIsAFailure(t *testing.T) {
+	p := newOffice(t).start(overUDP, person(1, "+49 40 98765-12"))
+	until(t, "the prefixes are blamed", func() bool { return strings.Contains(p.Status.Snapshot().Failure, "prefixes") })
+	p.people <- []client.Person{person(1, "201")}
+	until(t, "the failure is over", func() bool { return p.Status.Snapshot().Failure == "" })
+}
+
 func staff(n int) (people []client.Person) {
 	for i := range n {
 		people = append(people, person(i+1, fmt.Sprint(10000+i)))

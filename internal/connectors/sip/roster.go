@@ -51,6 +51,14 @@ func newRoster(plan numberPlan, people []client.Person) roster {
 // would look like a wrong password.
 func (r roster) extensions() []string { return slices.Collect(maps.Keys(r.owners)) }
 
+// failure returns an error if there are people, but none of them can be watched.
+func (r roster) failure() error {
+	if len(r.owners) > 0 || len(r.unwatched)+r.noNumber == 0 {
+		return nil
+	}
+	return errors.New("nobody has an extension of their own: check the directory's phone numbers and the setting prefixes")
+}
+
 // count returns the number of people who are not watched for the given reason.
 func (r roster) count(reason error) (n int) {
 	for _, err := range r.unwatched {

@@ -116,7 +116,8 @@ func (r *run) replaceRoster(now time.Time, next roster) {
 	r.subscriber.Watch(now, kept)
 	r.subscriber.Watch(now, next.extensions())
 	r.roster = next
-	r.env.Status.Serving(len(next.owners))
+	r.env.Status.Serving(len(next.owners), len(next.owners))
+	r.env.Status.Fail("extensions", next.failure())
 	r.metrics.setRoster(next)
 }
 

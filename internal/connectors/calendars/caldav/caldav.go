@@ -56,6 +56,7 @@ func (c *Connector) Run(ctx context.Context, env *connectors.Env) error {
 		return err
 	}
 	s := &source{Connector: c, server: &url.URL{Scheme: pattern.Scheme, Host: pattern.Host}, client: remote.NewClient(c.Concurrency)}
+	s.signIn.memory = c.Interval + c.Interval/2 // every person is read once in that time
 	defer s.client.Close()
 	return calendars.Run(ctx, env, c.Settings, s, env.People(ctx, c.Group), func(p client.Person) calendars.Account {
 		a := calendars.AccountOf(p)

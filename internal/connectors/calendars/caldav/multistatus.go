@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"rollcall/internal/connectors/calendars/remote"
 )
@@ -140,8 +141,19 @@ func (s *source) send(req *http.Request, use func(body []byte) error) error {
 	if err != nil {
 		return remote.SecretError(err)
 	}
+	if !s.signIn.allowed(password, time.Now()) {
+		return errRefused
+	}
 	req.SetBasicAuth(s.User, password)
-	return s.client.Do(req, func(_ http.Header, body []byte) error { return use(body) })
+	err = s.client.Do(req, func(_ http.Header, body []byte) error { return use(body) })
+	if remote.HasStatus(err, http.StatusUnauthorized) {
+		s.signIn.note(password, true, time.Now())
+		return errRefused
+	}
+	if err == nil {
+		s.signIn.note(password, false, time.Now())
+	}
+	return err
 }
 
 // exchange is the HTTP client for go-webdav. It keeps the error of a failed request, because the library's own errors

@@ -30,6 +30,7 @@ type source struct {
 	*Connector
 	server *url.URL // has only a scheme and a host
 	client *remote.Client
+	signIn signIn
 }
 
 // home describes where a person's calendars are.

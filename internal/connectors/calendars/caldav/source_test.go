@@ -6,9 +6,12 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"rollcall/client"
 	"rollcall/internal/connectors/calendars/calendartest"
@@ -92,6 +95,52 @@ func TestOnlyOwnCalendarsCountAndPartialAnswersChangeNothing(t *testing.T) {
 	}
 	set("2", multistatusOf(event(1, 2)))
 	r.AwaitCalendar("ada", "Meeting 1..2")
+}
+
+func TestARefusedPasswordIsNamedAndNotTriedAgainAtOnce(t *testing.T) {
+	t.Parallel()
+	var refused atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status := http.StatusNotFound
+		if _, password, _ := r.BasicAuth(); password != "right" {
+			refused.Add(1)
+			status = http.StatusUnauthorized
+		}
+		w.WriteHeader(status)
+	}))
+	t.Cleanup(server.Close)
+	c := newConnector(t, server.URL+"/{login}/")
+	c.Concurrency = 1
+	r := calendartest.Start(t, base, c.Run)
+	r.People <- []client.Person{person("ada"), person("bert"), person("cleo"), person("dan"), person("eve")}
+	r.AwaitProblem("eve", "401")
+	calendartest.Await(func() bool { return r.Env.Status.Snapshot().Failure != "" })
+	if failure := r.Env.Status.Snapshot().Failure; !strings.Contains(failure, "refuses the connector's account") || refused.Load() != 3 {
+		t.Errorf("%d failed sign-ins, and the failure %q", refused.Load(), failure)
+	}
+	if err := os.Rename(writeFile(t, "right"), string(c.PasswordFile)); err != nil {
+		t.Fatal(err)
+	}
+	r.AwaitProblem("eve", "404")
+}
+
+func TestRefusalsForSomePeopleDoNotStopTheOthers(t *testing.T) {
+	s, now := signIn{memory: time.Hour}, time.Now()
+	s.allowed("right", now)
+	s.note("right", false, now)
+	for range 2 * maxRefusals {
+		s.note("right", true, now)
+	}
+	if !s.allowed("right", now) {
+		t.Error("a password that has just been accepted is held back")
+	}
+	now = now.Add(2 * time.Hour)
+	for range maxRefusals {
+		s.note("right", true, now)
+	}
+	if s.allowed("right", now) || !s.allowed("right", now.Add(refusalPause)) {
+		t.Error("a password that is no longer accepted is not held back for one pause")
+	}
 }
 
 func TestCheck(t *testing.T) {
