@@ -13,10 +13,10 @@ import (
 const MaxLinkBytes = 2048
 
 var (
-	errNoAddress   = errors.New("want the calendar's iCalendar link, which begins with https:// or webcal://")
-	errSeveral     = errors.New("want one link, on one line")
-	errCredentials = errors.New("want a link without a user name and password, such as the calendar's secret or published address")
-	errLongLink    = fmt.Errorf("want a link of at most %d bytes", MaxLinkBytes)
+	errNoAddress   = errors.New("this is not an iCalendar link, which begins with https:// or webcal://")
+	errSeveral     = errors.New("only one link can be added at a time")
+	errCredentials = errors.New("a link must not contain a user name and password; use the calendar's secret or published address")
+	errLongLink    = fmt.Errorf("a link must not be longer than %d bytes", MaxLinkBytes)
 )
 
 // CleanLink returns the http or https URL that a pasted text means. It accepts webcal://, any letter case in the scheme

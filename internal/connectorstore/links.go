@@ -110,7 +110,7 @@ func (s *Store) Links(u presence.UserID) []messages.OwnLinkJSON {
 func (s *Store) AddLink(ctx context.Context, u presence.UserID, pasted string) (none messages.OwnLinkJSON, err error) {
 	address, err := CleanLink(pasted)
 	if err != nil {
-		return none, messages.ErrBadRequest.With("url: " + err.Error())
+		return none, messages.ErrBadRequest.With(err.Error()) // the page shows this text to the person
 	}
 	for _, m := range s.cfg.Node.Table().Members {
 		if m.ID != s.cfg.Node.ID && m.Protocol < cluster.DirectoryProtocol {

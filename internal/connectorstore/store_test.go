@@ -188,7 +188,7 @@ var pasted = map[string]string{
 	"„https://example.com/My Calendar.ics?n=Zoë B“":             "https://example.com/My%20Calendar.ics?n=Zo%C3%AB%20B",
 	"http://10.0.0.1/a.ics":                                     "http://10.0.0.1/a.ics",
 	"https://example.com/a\nhttps://example.com/secret":         "one link",
-	"https://ann:secret@example.com/a":                          "without a user name",
+	"https://ann:secret@example.com/a":                          "not contain a user name",
 	"file:///secret":                                            "begins with https://",
 	"example.com/secret.ics":                                    "begins with https://",
 	"https://example.com/secret%zz":                             "begins with https://",

@@ -32,6 +32,13 @@ test('a person pastes a calendar link, sees its problems and removes it', async 
   await asConnector('PUT', '/v1/connectors/phones', { process: 'a', subject: 'phone', failure: 'server: no answer', failingSince: since });
   await expect(part.getByRole('listitem')).toContainText(/Your calendar could not be read since .*9:10: 401 <b>Unauthorized<\/b>/);
   await expect(part).toContainText(/Desk phones have not been read since .*9:10/);
+  for (const name of ['old', 'older']) {
+    await asConnector('PUT', `/v1/connectors/${name}`, { process: 'a', subject: 'calendar', stopped: true });
+  }
+  await expect(part.getByText('Calendars have not been read')).toHaveCount(1);
+  await asConnector('PUT', '/v1/connectors/caldav', { process: 'a', subject: 'calendar' });
+  await expect(part.getByText('Calendars have not been read')).toHaveCount(0);
+  await expect(part.getByRole('listitem')).toContainText(id);
   await expect(part).not.toContainText('Nothing reads');
   await accessible(page);
   await shoot(page, 'calendars');

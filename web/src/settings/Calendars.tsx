@@ -47,6 +47,22 @@ function complaint({ subject, state, since, problems }: Connector, link?: Link):
   return state === 'ok' ? '' : t(phone ? 'phonesDown' : 'calendarsDown', { time: when(since ?? Date.now()) });
 }
 
+/**
+ * Returns the complaints about the connectors that read no links, each once. Connectors that are down make one sentence
+ * for each subject. A stopped one is left out if another has taken over its subject.
+ */
+function complaints(connectors: Connector[]): string[] {
+  const texts = new Map<string, string>();
+  const others = connectors.filter((c) => !c.links);
+  for (const c of others) {
+    const text = complaint(c);
+    if (text && !(c.state === 'stopped' && others.some((other) => other.subject === c.subject && other.state === 'ok'))) {
+      texts.set(c.problems.length > 0 ? text : c.subject, text);
+    }
+  }
+  return [...texts.values()];
+}
+
 function Complaint({ text }: { text: string }) {
   return <div role="status">{text && <p class="trouble complaint small">{text}</p>}</div>;
 }
@@ -74,12 +90,12 @@ export function Calendars() {
       <h3>{t('calendars')}</h3>
       <p class="muted small">{error ? t('failed', { reason: error.message }) : t('calendarsHint')}</p>
       {value && !reader && <p class="hint small">{t('noLinkReader')}</p>}
-      {connectors.filter((c) => !c.links).map((c) => <Complaint key={c.name} text={complaint(c)} />)}
+      <div role="status">{complaints(connectors).map((text) => <p key={text} class="trouble complaint small">{text}</p>)}</div>
       <ul class="items">
         {links.map((link) => (
           <li key={link.id}>
             <div class="grow">
-              <p><bdi class="label">{link.host}</bdi> <span class="muted small">{t('linkAdded', { time: when(link.added) })}</span></p>
+              <p><bdi class="label">{link.host}</bdi> <span class="muted small">{t('linkAdded', { time: when(link.added) })} · {link.id}</span></p>
               <Complaint text={reader ? complaint(reader, link) : ''} />
             </div>
             <button class="small" aria-label={t('removeLinkOf', { host: link.host, time: when(link.added) })} onClick={() => api.call('DELETE', `${PATH}/${link.id}`).then(reload, trouble)}>{t('removeLink')}</button>
