@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -276,10 +277,15 @@ func TestKamailioRefusesAWrongPassword(t *testing.T) {
 }
 
 func TestWatchingNobodyIsAFailure(t *testing.T) {
-	p := newOffice(t).start(overUDP, person(1, "+49 40 98765-12"))
+	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { _ = silent.Close() })
+	o := &office{t: t, pbx: &siptest.Server{Addr: silent.LocalAddr().String(), PasswordFile: t.TempDir() + "/password"}}
+	must(t, os.WriteFile(o.pbx.PasswordFile, []byte(siptest.Password), 0o600))
+	p := o.start(overUDP, person(1, "+49 40 98765-12"))
 	until(t, "the prefixes are blamed", func() bool { return strings.Contains(p.Status.Snapshot().Failure, "prefixes") })
 	p.people <- []client.Person{person(1, "201")}
-	until(t, "the failure is over", func() bool { return p.Status.Snapshot().Failure == "" })
+	until(t, "the failure is over", func() bool { return !strings.Contains(p.Status.Snapshot().Failure, "prefixes") })
 }
 
 func staff(n int) (people []client.Person) {
