@@ -19,6 +19,7 @@ import (
 	"rollcall/cmd/node/internal/checkup"
 	"rollcall/cmd/node/internal/connectorcmd"
 	"rollcall/cmd/node/internal/policycmd"
+	"rollcall/cmd/node/internal/purgecmd"
 	"rollcall/cmd/node/internal/rotation"
 	"rollcall/cmd/serve"
 )
@@ -30,8 +31,9 @@ type commands struct {
 	Serve serve.Flags `cmd:"" default:"withargs" help:"Run a node. This is what the program does without a command."`
 	Token Token       `cmd:"" help:"Print an access token from a node in development mode; token explain shows why a node accepts or refuses one."`
 
-	Explain Explain `cmd:"" help:"Explain a user's presence, now or at a past time."`
-	Erase   Erase   `cmd:"" help:"Delete users' stored data and history on all nodes."`
+	Explain Explain          `cmd:"" help:"Explain a user's presence, now or at a past time."`
+	Erase   Erase            `cmd:"" help:"Delete users' stored data and history on all nodes."`
+	Purge   purgecmd.Command `cmd:"" help:"Remove what was erased from the disks of all nodes, while they keep serving."`
 
 	Publish Publish `cmd:"" help:"Publish a user's state, note or calendar."`
 	Watch   Watch   `cmd:"" help:"Watch users in a live table, or as lines if the output is not a terminal."`

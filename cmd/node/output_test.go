@@ -222,7 +222,7 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 		{"policy", "set", "awayAfter=20m"}, {"policy", "show"},
 		{"publish", "--server", n.url, "--token", alice, "--note", "x"}, {"explain", aliceAddress}, {"delivery", aliceAddress, "-n", "1"},
 		{"devices", aliceAddress}, {"connections", "--max-age", "P1D"}, {"disconnect", aliceAddress},
-		{"revoke", aliceAddress, "--reason", planted}, {"erase", aliceAddress}, {"drain"},
+		{"revoke", aliceAddress, "--reason", planted}, {"erase", aliceAddress}, {"purge"}, {"drain"},
 	}
 	for _, args := range lines {
 		result, stdout := n.run(append(args, "--json")...)

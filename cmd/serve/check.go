@@ -24,7 +24,7 @@ import (
 // variable. It opens no port or store and contacts no issuer.
 func (s *Flags) Verify(ctx context.Context) error {
 	found := errors.Join(
-		errorOf(s.mode()), s.checkBlanks(), s.checkName(), s.checkLimits(),
+		errorOf(s.mode()), s.checkBlanks(), s.checkName(), s.checkLimits(), checkFeedRetention(s),
 		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen), s.checkPorts(), s.checkData(),
 		errorOf(s.level()), errorOf(s.collector()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
 		s.checkTLS(publicPair(s)), s.checkTLS(adminPair(s)),
@@ -56,6 +56,24 @@ func unjoin(err error) (all []error) {
 }
 
 func errorOf[T any](_ T, err error) error { return err }
+
+// The range of --feed-retention. Nodes need the feed of the last minutes to repair each other's, and forget the origin
+// of a change after 29 days.
+const (
+	minFeedRetention = 10 * time.Minute
+	maxFeedRetention = 28 * 24 * time.Hour
+)
+
+func checkFeedRetention(s *Flags) error {
+	age := s.FeedRetention
+	if age == 0 && s.settings == nil { // a Go program has left the field out, so the default applies
+		return nil
+	}
+	if age < minFeedRetention || age > maxFeedRetention {
+		return fmt.Errorf("--feed-retention %s: use a time from 10m to 672h", age)
+	}
+	return nil
+}
 
 func (s *Flags) checkLimits() error {
 	atLeastOne := func(flag string, n int) error {

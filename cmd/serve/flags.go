@@ -50,6 +50,8 @@ type Flags struct {
 	ResetData     bool     `name:"reset-data" help:"Move the data directory aside, whether or not its store is damaged, and start with an empty one. Give it for one start only."`
 	AcceptUserIDs string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The error that refuses such a change contains the code."`
 
+	FeedRetention time.Duration `default:"72h" help:"How long the change feed keeps a change: from 10m to 672h, which is 28 days. Give all nodes the same time."`
+
 	LogFlags     `embed:""`
 	TraceFlags   `embed:""`
 	IssuerFlags  `embed:"" group:"Tokens"`

@@ -75,7 +75,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	}
 	limitMemory(c.Log, memlimit.FromCgroup)
 	c.Graph = func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f, Demo: dev}) }
-	c.Store = persistence.Config{Dir: s.Data, NoSync: !s.Fsync}
+	c.Store = persistence.Config{Dir: s.Data, NoSync: !s.Fsync, Retention: persistence.Retention{Age: s.FeedRetention}}
 	if c.Server, err = s.listen(); err != nil {
 		return nil, err
 	}

@@ -78,6 +78,7 @@ type API struct {
 	surveys  *surveyServer
 	policies *policies
 	backups  *backupRoutes
+	purger   *purger
 	health   *healthRoutes
 }
 
@@ -96,15 +97,17 @@ func New(c Config) *API {
 	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.Member.ID, name: c.Member.Profile.Name}
 	a.backups = newBackupRoutes(a)
 	a.health = &healthRoutes{view: a.view, surveyor: a.surveyor, monitor: c.Monitor, ready: c.Ready, now: f.Now}
-	a.surveys = newSurveyServer(a.backups.withTopics(surveyTopics(local, a.health, a.localDiagnosis)), c.Panics)
+	a.purger = &purger{surveyor: a.surveyor, store: c.Store, actors: f.Actors, log: f.Log}
+	a.surveys = newSurveyServer(a.backups.withTopics(surveyTopics(local, a.purger, a.health, a.localDiagnosis)), c.Panics)
 	cluster.Handle(f.Actors.Cluster(), a.surveys.serve)
 	return a
 }
 
-// Close stops answering surveys and waits for the answers in progress.
+// Close stops answering surveys and waits for the answers in progress. It also stops a purge.
 func (a *API) Close() {
 	a.surveys.close()
 	a.backups.sender.Close()
+	a.purger.close()
 }
 
 // Report returns the cluster as this node sees it.
@@ -125,6 +128,7 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("GET /admin/v1/health", accepts(a.health.serve))
 	mux.HandleFunc("GET /admin/v1/explain", accepts(a.explainForOperator, "user", "tenant", "viewer", "at", "if...", "tz", "offsets"))
 	mux.HandleFunc("POST /admin/v1/erase", accepts(a.eraseForOperator, "user", "tenant"))
+	mux.HandleFunc("POST /admin/v1/purge", accepts(a.purger.serve))
 	mux.HandleFunc("POST /admin/v1/drain", accepts(a.drain, "wait", "ifSafe"))
 	mux.HandleFunc("POST /admin/v1/forget", accepts(a.forget, "member"))
 	mux.HandleFunc("GET /admin/v1/config", accepts(a.settings))

@@ -157,7 +157,11 @@ func (a *API) spreadKey(q *query, key *messages.APIKey, what string) *KeyChangeR
 	for _, from := range answers {
 		report.Closed += from.Answer
 	}
-	audit(a.log, q.request, what, "key", key.Id, "name", key.Name, "tenant", report.Key.Tenant, "scopes", key.Scopes,
+	name := key.Name
+	if key.Owner != "" {
+		name = "(personal)" // the owner chose the name, and the log outlasts an erasure
+	}
+	audit(a.log, q.request, what, "key", key.Id, "name", name, "tenant", report.Key.Tenant, "scopes", key.Scopes,
 		"by", q.request.RemoteAddr, "nodes", report.Nodes, "missing", len(missing))
 	return report
 }

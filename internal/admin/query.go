@@ -36,7 +36,8 @@ type query struct {
 	request *http.Request
 	values  url.Values
 	known   map[string]bool
-	users   []typedUser // the users named in the parameters
+	users   []typedUser                // the users named in the parameters
+	ids     map[string]presence.UserID // the same users, by the name of the parameter
 	app     namedApplication
 	err     error
 }
@@ -48,7 +49,7 @@ type typedUser struct {
 }
 
 func (a *API) newQuery(r *http.Request) *query {
-	q := &query{api: a, request: r, known: map[string]bool{}}
+	q := &query{api: a, request: r, known: map[string]bool{}, ids: map[string]presence.UserID{}}
 	var err error
 	if q.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
 		q.fail("query", err.Error())
@@ -127,7 +128,18 @@ func (q *query) check(required ...string) error {
 
 // audit writes an audit log line with the request's query and the caller's address.
 func (q *query) audit(what string, more ...any) {
-	audit(q.api.log, q.request, what, append([]any{"query", q.values.Encode(), "by", q.request.RemoteAddr}, more...)...)
+	audit(q.api.log, q.request, what, append([]any{"query", q.withoutNames(), "by", q.request.RemoteAddr}, more...)...)
+}
+
+// withoutNames returns the query with each user's id in place of the text that the caller wrote. The log outlasts an
+// erasure, so it must not hold names.
+func (q *query) withoutNames() string {
+	values := maps.Clone(q.values)
+	values.Del("user") // a handler that resolves this parameter itself logs the id separately
+	for name, u := range q.ids {
+		values.Set(name, u.String())
+	}
+	return values.Encode()
 }
 
 func (q *query) text(name string) string {
@@ -200,7 +212,7 @@ func (q *query) user(name string) presence.UserID {
 	tenant := q.text("tenant")
 	return parameter(q, name, func(text string) (presence.UserID, error) {
 		u, err := q.api.names.user(text, tenant)
-		q.users = append(q.users, typedUser{u, text})
+		q.users, q.ids[name] = append(q.users, typedUser{u, text}), u
 		return u, err
 	})
 }

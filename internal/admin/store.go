@@ -17,14 +17,17 @@ import (
 	"rollcall/internal/directories"
 	"rollcall/messages"
 	"rollcall/persistence"
+	"rollcall/presence"
 	"rollcall/shard"
 )
 
-// Store is the part of a node's store that operators read.
+// Store is the part of a node's store that operators use.
 type Store interface {
 	Backup(context.Context, io.Writer, persistence.BackupHead, func(persistence.BackupCount)) (persistence.BackupCount, error)
 	Check(context.Context, persistence.CheckConfig) (persistence.CheckReport, error)
 	Root(shard uint16) (root uint64, known bool)
+	Erasures(context.Context, *shard.Set, func(presence.UserID, presence.Element)) error
+	Purge(context.Context, map[presence.UserID]presence.Element) error
 }
 
 // storeRoutes serves backups, checks and digests. Backups and checks read the whole store, so only one of them runs at

@@ -38,7 +38,7 @@ type localNode struct {
 
 // surveyTopics returns the questions that a node answers about itself, by topic. Nodes of different releases ask each
 // other, so topic names and JSON fields must not change.
-func surveyTopics(l *localNode, h *healthRoutes, diagnose func(context.Context, int) (Diagnosis, error)) map[string]surveyTopic {
+func surveyTopics(l *localNode, p *purger, h *healthRoutes, diagnose func(context.Context, int) (Diagnosis, error)) map[string]surveyTopic {
 	return map[string]surveyTopic{
 		"top":         topic(l.localTop),
 		"health":      topic(h.localHealth),
@@ -49,6 +49,8 @@ func surveyTopics(l *localNode, h *healthRoutes, diagnose func(context.Context, 
 		"devices":     topic(l.localDevices),
 		"application": topic(l.localApplication),
 		"erased":      topic(l.localErased),
+		"erasures":    topic(p.localErasures),
+		"purge":       topic(p.localPurge),
 		"revoke":      topic(l.localRevoke),
 		"revocations": topic(l.localRevocationSum),
 		"key":         topic(l.localKey),

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -170,10 +171,14 @@ func (s *Store) RemoveLink(ctx context.Context, u presence.UserID, id string) er
 	return s.remove(ctx, r)
 }
 
-// Erase removes a user's links on all nodes, and reports whether there were any.
+// Erase removes a user's links and reported problems on all nodes, and reports whether there were any.
 func (s *Store) Erase(ctx context.Context, u presence.UserID) (found bool, err error) {
 	links, _ := s.linksOf(u)
-	return len(links) > 0, s.remove(ctx, links...)
+	lists, err := s.putWithout(u)
+	if err == nil && len(lists) > 0 {
+		err = s.spread(ctx, lists...)
+	}
+	return len(links)+len(lists) > 0, errors.Join(err, s.remove(ctx, links...))
 }
 
 type partKey struct {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -86,6 +87,24 @@ func (s *Store) putReport(tenant presence.TenantID, name string, r messages.Conn
 	r.Problems = nil
 	report, err = s.put(key, r)
 	return report, problems, err
+}
+
+// putWithout takes a user out of every list of problems on this node, and returns the changed rows.
+func (s *Store) putWithout(u presence.UserID) (changed []*row, err error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	for _, r := range s.tables[problemsTable].Rows() {
+		if r.problems == nil || r.tenant() != u.Tenant || len(r.problems.ByUser[u.MRI]) == 0 {
+			continue
+		}
+		list := problemList{Tag: r.problems.Tag, ByUser: maps.Clone(r.problems.ByUser)}
+		delete(list.ByUser, u.MRI)
+		if r, err = s.put(r.Key, list); err != nil {
+			return nil, err
+		}
+		changed = append(changed, r)
+	}
+	return changed, nil
 }
 
 func (s *Store) checkRoom(tenant presence.TenantID, key string) error {

@@ -314,6 +314,20 @@ func (l *Log) Compact(number int, further []byte, keep Retention) error {
 	return nil
 }
 
+// Erase adds records that Erasure has returned, and rewrites the files that they belong to at once.
+func (l *Log) Erase(erasures []Record, keep Retention) error {
+	byBucket := map[int][]byte{}
+	for _, r := range erasures {
+		byBucket[bucketOf(r.shard())] = append(byBucket[bucketOf(r.shard())], r...)
+	}
+	for number, further := range byBucket {
+		if err := l.Compact(number, further, keep); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // replace syncs the new file before it gets the old one's name. Otherwise a power cut could leave the bucket empty.
 func (l *Log) replace(path string, content []byte) error {
 	if err := l.markFormat(); err != nil {

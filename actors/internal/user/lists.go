@@ -142,9 +142,12 @@ func (l *watchLists) changedList(s *listChange, stored presence.Element, old []p
 	s.answer = &messages.Subscribed{
 		Targets: messages.FromUsers(targets), Refused: messages.FromUsers(refused), Session: l.devices.alive(m.Endpoint, now),
 	}
+	marker, _ := l.record.Get(presence.ErasedKey)
 	switch fresh := stored.Expires-now.UnixMilli() > renewWatch.Milliseconds(); {
 	case m.End && l.devices.movedOn(m.Endpoint, m.Gateway, m.Attached):
 		return e, nil // the list belongs to the newer connection
+	case m.End && marker.Key != "" && m.Attached <= marker.Stamp.Version.Millis() && stored.Stamp.Compare(marker.Stamp) <= 0:
+		e.Stamp = marker.Stamp // the erasure covers a tombstone with this stamp, so the endpoint's name is not kept
 	case m.Replace || m.End || len(m.Add)+len(m.Remove) > 0:
 		holdsWrite := func() bool { return slices.Equal(old, targets) && (!m.End || len(old) == 0) }
 		if e.Stamp, _, err = l.record.checkWrite(m.Write, write.Stored{Stamp: stored.Stamp, HoldsWrite: holdsWrite}); err != nil {

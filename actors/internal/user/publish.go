@@ -12,6 +12,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/internal/order"
 	"rollcall/messages"
+	"rollcall/persistence"
 	"rollcall/presence"
 )
 
@@ -103,7 +104,7 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 		}
 	}
 	known := m.Known
-	ownerIsBehind := known.Version != 0 && stored.Compare(known) < 0 // all nodes that stored the session may have died
+	ownerIsBehind := known.Version > r.Erased() && stored.Compare(known) < 0 // all nodes that stored the session may have died
 	switch {
 	case ownerIsBehind && m.Again:
 		r.advance(known.Version, now)
@@ -267,6 +268,9 @@ func blocksOf(changed []presence.Element) (blocks []presence.Element) {
 	return blocks
 }
 
+// finalErasureProtocol is the first version of the protocol between nodes whose stores honour a final erasure.
+const finalErasureProtocol = 8
+
 // onErase clears the record. For an unknown user it stores only the erasure marker, which rejects older writes that are
 // still in flight.
 func (u *user) onErase(ctx actor.Context, m *messages.Erase) {
@@ -286,6 +290,10 @@ func (u *user) onErase(ctx actor.Context, m *messages.Erase) {
 		f.waiters[0].stamp, f.erases, f.announceAlways = at, true, true
 	}
 	f.elements = r.Erase(at)
+	if !r.env.HasMemberBefore(finalErasureProtocol) {
+		f.elements[0] = persistence.FinalErasure(f.elements[0])
+		r.Merge(f.elements[0])
+	}
 	f.blocks = blocksOf(f.elements)
 	u.devices.ended, u.devices.endings = nil, endings{}
 	u.commit(f)

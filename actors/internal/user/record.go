@@ -280,6 +280,10 @@ func (u *user) commit(f *pendingCommit) {
 	}
 	now := u.owner.Now()
 	r.Compact(now, keepCleared)
+	if cleared := r.ClearErased(); len(cleared) > 0 { // a handoff can bring a marker without tombstones, or elements from before it
+		f.elements, f.blocks = append(f.elements, cleared...), append(f.blocks, blocksOf(cleared)...)
+		f.erases, f.announceAlways = true, true
+	}
 	changed := f.elements
 	if r.maybeLost { // store the whole record again, plus any changed elements that Compact has just dropped
 		f.elements, f.wholeRecord, r.maybeLost = slices.Concat(f.elements, r.Elements()), true, false
@@ -374,6 +378,11 @@ const maxCauses = 32
 func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.Time) history.Record {
 	r := &u.record
 	id := f.version
+	if marker, ok := r.Get(presence.ErasedKey); ok { // a handoff brings the erasure's tombstones, whose keys hold names
+		changed = slices.DeleteFunc(slices.Clone(changed), func(e presence.Element) bool {
+			return e.Key != marker.Key && e.Stamp.Compare(marker.Stamp) <= 0
+		})
+	}
 	if len(f.blocks) > 0 {
 		changed = slices.DeleteFunc(slices.Clone(changed), func(e presence.Element) bool { return e.Key.Favourite() })
 	}

@@ -20,6 +20,7 @@ import (
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/erasure"
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/policies"
 	"rollcall/persistence/internal/reader"
@@ -154,8 +155,12 @@ func (b *partWriter) record(kind byte, payload []byte) error {
 	return b.write(b.frame)
 }
 
-// user writes one user, in several records if the user is large.
+// user writes one user, in several records if the user is large. It leaves out what an erasure covers.
 func (b *partWriter) user(c users.Commit) error {
+	marker := erasure.In(c.Elements)
+	if c.Elements = marker.Remains(c.Elements); marker.CoversState(c.Version) {
+		c.State = erasure.Blank
+	}
 	b.count.Users++
 	kind := byte(recordUser)
 	for _, part := range pieces(c.Message()) {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -143,8 +144,9 @@ func (l *logSync) close() {
 // snapshots lets all reads share one read transaction, which is renewed after each commit. If every read started its
 // own, it would wait for the running commit and thus for the disk.
 type snapshots struct {
-	mu     sync.Mutex
-	newest *snapshot
+	mu       sync.Mutex
+	newest   *snapshot
+	replaced []*snapshot // the older snapshots that reads still use
 }
 
 type snapshot struct {
@@ -161,6 +163,9 @@ func (s *snapshots) renew(db *badger.DB) {
 	s.mu.Lock()
 	was := s.newest
 	s.newest = next
+	if was != nil && was.users > 1 {
+		s.replaced = append(s.replaced, was)
+	}
 	s.mu.Unlock()
 	if was != nil {
 		s.leave(was)
@@ -181,5 +186,20 @@ func (s *snapshots) leave(at *snapshot) {
 	defer s.mu.Unlock()
 	if at.users--; at.users == 0 {
 		at.txn.Discard()
+		s.replaced = slices.DeleteFunc(s.replaced, func(other *snapshot) bool { return other == at })
 	}
+}
+
+// timestamp returns Badger's timestamp of the last published commit.
+func (s *snapshots) timestamp() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.newest.txn.ReadTs()
+}
+
+// inUse reports whether a read still uses a replaced snapshot whose timestamp is at most until.
+func (s *snapshots) inUse(until uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.replaced, func(at *snapshot) bool { return at.txn.ReadTs() <= until })
 }

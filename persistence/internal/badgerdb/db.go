@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -91,6 +92,9 @@ type DB struct {
 	snapshots   snapshots
 	compactions *compactionGuard
 	tables      atomic.Int64
+
+	flattening    sync.Mutex // held during Badger's Flatten, which must not run twice at once; guards flattenWanted
+	flattenWanted func() bool
 }
 
 // Open opens the database in a directory that has passed Examine, and marks the directory as in use. Call Publish

@@ -27,7 +27,7 @@ func (d *DB) Reclaim(pad func(bytes int64) error) {
 			continue
 		}
 		before := d.tableBytes()
-		d.compact(pad)
+		d.compact(func() { d.Flatten(pad) })
 		freed := before - d.tableBytes()
 		d.cfg.Log.Info("the store was compacted because disk space is low", "before", before, "freed", freed)
 		if rest *= 2; freed >= before/100 {
@@ -37,13 +37,13 @@ func (d *DB) Reclaim(pad func(bytes int64) error) {
 	}
 }
 
-// compact runs Flatten and waits for it, but at most for closeTime once the store has failed.
-func (d *DB) compact(pad func(bytes int64) error) {
+// compact calls flatten and waits for it, but at most for closeTime once the store has failed.
+func (d *DB) compact(flatten func()) {
 	ended := make(chan struct{})
 	go func() { // after a failure this goroutine may outlive the store
 		defer close(ended)
 		defer d.cfg.Panics.All("a compaction")
-		d.Flatten(pad)
+		flatten()
 	}()
 	select {
 	case <-ended:
@@ -60,12 +60,6 @@ var errEnough = errors.New("the compaction is not needed any more")
 
 // Flatten fills the write-ahead log by calling pad, waits until the log has become a table, and compacts the tables.
 func (d *DB) Flatten(pad func(bytes int64) error) {
-	defer func() {
-		v := recover()
-		if err, ok := v.(error); v != nil && !(ok && errors.Is(err, errEnough)) {
-			panic(v)
-		}
-	}()
 	if pad(d.cfg.MemTableSize()) != nil {
 		return
 	}
@@ -78,12 +72,26 @@ func (d *DB) Flatten(pad func(bytes int64) error) {
 		case <-time.After(10 * time.Millisecond): // Badger is still converting the full log into a table
 		}
 	}
+	d.flattenWhile(func() bool { return d.cfg.Guard.Low() && d.compactionFits() })
+}
+
+// flattenWhile compacts the tables into one level, as long as wanted returns true before each compaction.
+func (d *DB) flattenWhile(wanted func() bool) {
+	d.flattening.Lock()
+	defer d.flattening.Unlock()
+	defer func() {
+		v := recover()
+		if err, ok := v.(error); v != nil && !(ok && errors.Is(err, errEnough)) {
+			panic(v)
+		}
+	}()
+	d.flattenWanted = wanted
 	_ = d.Badger.Flatten(1) // if a compaction fails, logger has already failed the store
 }
 
 // mayFlatten runs before each compaction of Flatten. It stops Flatten by a panic if no more is needed or would fit.
 func (d *DB) mayFlatten() {
-	if d.cfg.Closing.Err() != nil || d.cfg.Failure.Err() != nil || !d.cfg.Guard.Low() || !d.compactionFits() {
+	if d.cfg.Closing.Err() != nil || d.cfg.Failure.Err() != nil || !d.flattenWanted() {
 		panic(errEnough)
 	}
 	d.compactions.flattenAllowed.Store(true)

@@ -51,6 +51,10 @@ func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, To
 		return nil, after, err
 	}
 	n := len(changes)
+	if n == 0 && w.begun { // all entries were of erased users
+		token.seq = w.at
+		return nil, token, nil
+	}
 	if n == 0 {
 		return nil, after, ErrResync // the entries were trimmed after the extent was read
 	}
@@ -151,15 +155,12 @@ func (f *Log) Read(q FeedQuery) (FeedPart, error) {
 	if q.From == FeedNewest || p.last <= p.at {
 		return FeedPart{Next: p.end(), Marks: f.known(p.mark, &q.Shards)}, nil
 	}
-	w := walk{cursor: p, tenant: q.Tenant, node: f.node, until: p.last, steps: maxSteps}
+	w := walk{cursor: p, tenant: q.Tenant, node: f.node, until: p.last, steps: maxSteps, shards: &q.Shards}
 	if q.Until != 0 {
 		w.until = min(q.Until, p.last)
 	}
 	part, room := FeedPart{}, limit.Page{Room: q.Bytes}
 	w.each = func(at uint64, e FeedEntry, size int) bool {
-		if !q.Shards.Has(e.User.Shard()) {
-			return true
-		}
 		if len(part.Changes) == q.Limit || !room.Take(size) {
 			return false
 		}
@@ -258,16 +259,27 @@ type walk struct {
 	cursor
 	tenant   presence.TenantID
 	node     uint64
-	until    uint64                                              // last position to read
-	steps    int                                                 // entries left to examine; 0 at the start means no limit
-	each     func(at uint64, e FeedEntry, size int) (taken bool) // returns false to stop before e
+	until    uint64                                                // last position to read
+	steps    int                                                   // entries left to examine; 0 at the start means no limit
+	each     func(at uint64, e FeedEntry, size int) (taken bool)   // returns false to stop before e
+	shards   *shard.Set                                            // the shards that follow reads; nil means all
+	skip     func(presence.UserID, presence.Version) (bool, error) // if not nil, reports whether to pass over an entry without calling each
 	begun    bool
 	complete bool // all entries up to until were read
 }
 
-// follow reads the log as w specifies. If it meets an unreadable page, it quarantines the page and returns ErrResync.
+// follow reads the log as w specifies, without the entries of erased users. If it meets an unreadable page, it
+// quarantines the page and returns ErrResync.
 func (f *Log) follow(w *walk) error {
-	err := f.reader.View(w.run)
+	err := f.reader.View(func(txn *badger.Txn) error {
+		w.skip = func(u presence.UserID, v presence.Version) (bool, error) {
+			if w.shards != nil && !w.shards.Has(u.Shard()) {
+				return true, nil
+			}
+			return erased(txn, u, v)
+		}
+		return w.run(txn)
+	})
 	if kv.AsUnreadable(err) != nil {
 		return errors.Join(ErrResync, f.reader.SkipUnreadable(err))
 	}
@@ -322,7 +334,13 @@ func (w *walk) take(seq uint64, payload []byte) (more bool, err error) {
 		why := fmt.Errorf("%w: feed entry %d follows %d but names %d", kv.ErrCorrupt, seq, w.at, prev)
 		return false, &kv.Unreadable{Key: kv.FeedKey(w.tenant, w.node, seq), Err: why, Gap: prev}
 	}
-	if !w.each(seq, e, len(payload)) {
+	skipped := false
+	if w.skip != nil {
+		if skipped, err = w.skip(e.User, e.Version); err != nil {
+			return false, err
+		}
+	}
+	if !skipped && !w.each(seq, e, len(payload)) {
 		return false, nil
 	}
 	w.at, w.begun = seq, true

@@ -21,6 +21,7 @@ import (
 	"rollcall/persistence/internal/rows"
 	"rollcall/persistence/internal/users"
 	"rollcall/persistence/internal/writer"
+	"rollcall/presence"
 )
 
 // Lifetime is how long a quarantined value is kept.
@@ -172,4 +173,29 @@ func (a *Area) DropOld() error {
 		a.Writer.Post(old)
 	}
 	return err
+}
+
+// DropErased removes the quarantined values that may hold data of the given users, and blocks until that is stored. An
+// unreadable value cannot be searched, so only policies and the values of other users stay.
+func (a *Area) DropErased(users map[presence.UserID]presence.Element) error {
+	var keys writer.Removal
+	err := a.Reader.View(func(txn *badger.Txn) error {
+		it := kv.Iterate(txn, []byte{byte(kv.KindQuarantined)})
+		defer it.Close()
+		for it.Rewind(); it.Valid(); it.Next() {
+			original := OriginalKey(it.Item().Key())
+			drop := kv.Kind(original[0]) != kv.KindPolicy
+			if kv.IsUserKey(original) {
+				_, drop = users[kv.OwnerID(kv.OwnerIn(original))]
+			}
+			if drop {
+				keys = append(keys, it.Item().KeyCopy(nil))
+			}
+		}
+		return nil
+	})
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	return a.Writer.Await(keys)
 }

@@ -17,6 +17,7 @@ import (
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/erasure"
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/reader"
@@ -209,6 +210,8 @@ type userWrite struct {
 	separate       []separateElement
 	feed           *feed.Encoded
 	prepared       *mergedValue
+	brings         erasure.Marker   // the erasure marker among the commit's elements, if any
+	erased         erasure.Marker   // the user's final marker, if any; set by mergeUnerased
 	oldVersion     presence.Version // stored version of the state before the merge
 	changed        bool             // set by the merge if the commit held anything newer than the stored data
 }
@@ -224,7 +227,7 @@ func (t *Table) newChange(c *Commit, own bool) (*userWrite, error) {
 	if err := checkUser(c.User); err != nil {
 		return nil, err
 	}
-	op := &userWrite{table: t, user: c.User, hash: c.User.Hash()}
+	op := &userWrite{table: t, user: c.User, hash: c.User.Hash(), brings: erasure.In(c.Elements)}
 	op.merge = merge.Change{State: c.State, Version: c.Version, Wake: c.Wake, Own: own}
 	op.writesPresence = c.Version != 0 || !c.Wake.IsZero()
 	if err := op.place(c.Elements); err != nil {
@@ -342,7 +345,7 @@ func (c *userWrite) Apply(b *writer.Batch, _ int) (int, error) { return 0, c.wri
 // write merges the commit into the batch. If the batch has no room for all of it, nothing is written.
 func (c *userWrite) write(b *writer.Batch) error {
 	c.changed = false
-	value, err := c.mergePresence(b)
+	value, err := c.mergeUnerased(b)
 	if err != nil {
 		return err
 	}
@@ -379,6 +382,7 @@ type mergedValue struct {
 	digestDelta uint64        // amount to add to the shard's digest
 	oldVersion  presence.Version
 	changed     bool
+	blocks      bool // the user has blocks, or gets them with this commit
 }
 
 // prepare does the merge in the caller's goroutine if the stored value is cached. The writer uses the result unless the
@@ -422,13 +426,14 @@ func (c *userWrite) mergeInto(user storedUser, key []byte, now time.Time) (m mer
 	before, elements := was.Digest(c.hash), len(was.Record.Elements())
 	m.oldVersion = was.Version
 	m.changed = user.Merge(c.merge, now)
-	m.digestDelta = user.Digest(c.hash) - before
-	same := !m.changed && elements == len(user.Record.Elements()) && (user.blocks || !c.blocks) &&
+	erased := user.erase(c.erased)
+	m.digestDelta, m.blocks = user.Digest(c.hash)-before, user.blocks || c.blocks
+	same := !m.changed && !erased && elements == len(user.Record.Elements()) && (user.blocks || !c.blocks) &&
 		user.State == was.State && user.Version == was.Version && user.Wake.Equal(was.Wake)
 	if same {
 		return m, nil
 	}
-	user.blocks = user.blocks || c.blocks
+	user.blocks = m.blocks
 	m.entry, err = user.entry(key)
 	return m, err
 }
@@ -453,7 +458,7 @@ func (a *separateElement) write(b *writer.Batch, c *userWrite) error {
 		newer, err = a.wins(payload)
 		return err
 	})
-	spent := merge.Spent(a.element, b.Now)
+	spent := merge.Spent(a.element, b.Now) || c.drops(a.element)
 	if err != nil || !newer || spent && !found {
 		return err
 	}

@@ -35,6 +35,7 @@ var unsent = map[string]string{
 	"POST /admin/v1/token":          "the same",
 	"POST /admin/v1/forget":         "it needs a member that never comes back",
 	"GET /admin/v1/explain":         "as GET /v1/explain, which is sent",
+	"POST /admin/v1/purge":          "it rewrites every store, and changes no answer",
 	"POST /admin/v1/erase":          "it deletes what the judge expects to be kept",
 	"DELETE /v1/users/{user}":       "the same",
 	"/":                             "the page",

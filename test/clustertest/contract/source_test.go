@@ -198,7 +198,7 @@ func TestReportsHaveTheFieldsOfTheirTypes(t *testing.T) {
 		gateway.CheckLine{}, gateway.ClusterReport{}, gateway.ConnectionsReport{}, gateway.DeliveryReport{}, gateway.DevicesReport{},
 		gateway.DiagnosisReport{}, gateway.DigestReport{}, gateway.DrainStatus{}, gateway.EraseReport{}, gateway.ForgetReport{},
 		gateway.ReloadReport{}, gateway.RevocationsReport{}, gateway.RevokeReport{}, gateway.TopReport{},
-		admin.KeysReport{}, admin.KeyChangeReport{}, admin.DirectoryReport{}, admin.PersonReport{}, admin.ImportReport{},
+		admin.PurgeReport{}, admin.KeysReport{}, admin.KeyChangeReport{}, admin.DirectoryReport{}, admin.PersonReport{}, admin.ImportReport{},
 	} {
 		compareType(t, d, schemas.at(reflect.TypeOf(report).Name()), reflect.TypeOf(report))
 	}

@@ -249,7 +249,7 @@ func operatorRoutes(c *client) {
 		"GET /admin/v1/whoami", "GET /admin/v1/health", "GET /admin/v1/top", "GET /admin/v1/top?by=bytes&minutes=1&limit=2", "GET /admin/v1/diagnose?seconds=0",
 		"GET /admin/v1/delivery?user=alice", "GET /admin/v1/devices?user=bob", "GET /admin/v1/connections?kind=events",
 		"DELETE /admin/v1/connections?user=bob&reconnect=true", "PUT /admin/v1/revocations?user=carol&reason=test&issuedBefore=now",
-		"GET /admin/v1/revocations", "DELETE /admin/v1/revocations?user=carol", "POST /admin/v1/erase?user=carol",
+		"GET /admin/v1/revocations", "DELETE /admin/v1/revocations?user=carol", "POST /admin/v1/erase?user=carol", "POST /admin/v1/purge",
 		"POST /admin/v1/keys?name=wall&scope=read&expires=in+1h", "GET /admin/v1/keys?personal=false", "DELETE /admin/v1/keys?key=wall",
 		"GET /admin/v1/policy", "PATCH /admin/v1/policy?set=withoutDevice%3Dfalse",
 		"POST /admin/v1/backups?taken=2020-01-31T02:00:00Z", "GET /admin/v1/backups", "GET /admin/v1/backups/part?member=&part=1&of=1",

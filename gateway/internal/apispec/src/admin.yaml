@@ -99,6 +99,14 @@ paths:
       responses:
         "200": {description: The user is erased., content: {application/json: {schema: {$ref: "#/components/schemas/EraseReport"}}}}
         default: *error
+  /admin/v1/purge:
+    post:
+      operationId: purge
+      summary: Remove what was erased from the disks of all nodes. The answer comes when the last node is done.
+      <<: *admin
+      responses:
+        "200": {description: Every node was tried., content: {application/json: {schema: {$ref: "#/components/schemas/PurgeReport"}}}}
+        default: *error
   /admin/v1/explain:
     get:
       operationId: explainAsOperator

@@ -33,6 +33,13 @@ components:
         found: {type: boolean, description: Something was stored of the user.}
         warnings: &strings {type: array, items: *string}
 
+    PurgeReport:
+      type: object
+      required: [purged, missing]
+      properties:
+        purged: {type: array, items: *string, description: The names of the nodes whose disks no longer hold erased data.}
+        missing: {type: array, items: {$ref: "#/components/schemas/MissingNode"}, description: The nodes whose disks may still hold it.}
+
     Explanation:
       type: object
       description: Its sentences are for people and may change.

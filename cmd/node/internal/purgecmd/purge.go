@@ -1,0 +1,41 @@
+// Package purgecmd is the command "rollcall purge". It owns the command's output and exit status. The nodes do the
+// work, and it opens no data directory itself.
+package purgecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+
+	"rollcall/cmd/internal/display"
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/internal/admin"
+)
+
+// Command holds the flags of the purge command.
+type Command struct {
+	adminapi.Client `embed:""`
+	JSON            bool `name:"json" help:"Print the result as JSON, one value per line."`
+}
+
+// Run purges all nodes. It fails if any node may still have erased data on its disk.
+func (c *Command) Run(ctx context.Context) error {
+	var r admin.PurgeReport
+	if err := c.Send(ctx, http.MethodPost, "/admin/v1/purge", nil, &r); err != nil {
+		return err
+	}
+	var lines []string
+	for _, name := range r.Purged {
+		lines = append(lines, "purged: "+name)
+	}
+	for _, m := range r.Missing {
+		lines = append(lines, fmt.Sprintf("not purged: %s: %s", cmp.Or(m.Name, m.ID), m.Reason))
+	}
+	if err := display.Result(os.Stdout, c.JSON, r, lines...); err != nil || len(r.Missing) == 0 {
+		return err
+	}
+	return errors.New("erased data may remain on the nodes that were not purged: run the command again when the cause is gone")
+}
