@@ -65,7 +65,7 @@ type Store interface {
 type Config struct {
 	Self        topology.Member // this node's ID, incarnation and roles
 	Joining     bool            // if true, the node serves nothing until it gets its first member list
-	Seed        uint64          // identifies this node in the stamps that order writes; unique in the cluster
+	Seed        uint64          // this node's number in write stamps, which breaks ties; unique in the cluster
 	Store       Store
 	Replicator  *replication.Replicator // the same as Store if other nodes keep copies; otherwise nil
 	Revocations *persistence.Store      // stores token revocations and API keys; if nil, they are kept only in memory
@@ -138,8 +138,8 @@ func New(c Config) (*System, error) {
 	return s, nil
 }
 
-// newNode creates the cluster node. It calls no hook before it has members, so the hooks may use
-// fields that startActors sets later.
+// newNode creates the cluster node. The node calls none of its hooks before it has members, so the hooks may use fields
+// that startActors sets later.
 func (s *System) newNode(c Config) *cluster.Node {
 	var replicas cluster.Replication
 	if c.Replicator != nil {
@@ -178,7 +178,8 @@ func (s *System) startActors(c Config) {
 	cluster.Handle(s.node, s.onServing)
 	cluster.Handle(s.node, s.admission.OnBarrier)
 	cluster.Handle(s.node, s.subscriptions.OnRelease)
-	e.Stalls.Start(e.Wheel, e.Now(), func() { // other nodes may have changed anything during the stall
+	// While this process was paused, other nodes may have changed any user or table.
+	e.Stalls.Start(e.Wheel, e.Now(), func() {
 		if c.Replicator != nil {
 			c.Replicator.MarkAllOutOfSync()
 		}
@@ -231,7 +232,8 @@ func (s *System) onServing(_ string, m *messages.Serving, _ func(proto.Message))
 	s.reregister(set)
 }
 
-// reregister handles shards whose owner may have lost the registrations of gateways.
+// reregister makes this gateway's endpoints register again with the users of the shards, whose owner may have lost its
+// registrations.
 func (s *System) reregister(shards shard.Set) {
 	s.owner.NoteMoved(shards)
 	s.gateway.Reregister(shards)
@@ -262,8 +264,8 @@ func (s *System) Owned() shard.Set { return s.node.Owned(s.node.ID) }
 // Hosts reports whether messages for the user's actor are currently handled on this node.
 func (s *System) Hosts(u presence.UserID) bool { return s.node.Towards(u.Shard()) == s.node.ID }
 
-// Gained returns a channel that receives a value when this node may have gained shards, or a policy has
-// changed. The receiver should Wake the stored users whom that concerns.
+// Gained returns a channel that receives a value when this node may have gained shards, or a policy has changed. The
+// receiver should then call Wake for each stored user whose presence may be due to change.
 func (s *System) Gained() <-chan struct{} { return s.gained }
 
 // PausedWithin reports whether this process was stopped, or starved of CPU, within the last d.

@@ -47,7 +47,7 @@ type (
 	SubscriptionHost = subscription.SubscriptionHost
 )
 
-// ClusterTime returns the time used to stamp writes, which is that of the member whose clock is furthest ahead.
+// ClusterTime returns the time by which writes are ordered. It is the time of the member whose clock is furthest ahead.
 func (s *System) ClusterTime() time.Time { return s.writes.ClusterTime() }
 
 // NewWrite stamps a write with the time of its request. It returns ErrStalled if the request waited
@@ -96,7 +96,7 @@ func (s *System) Hiding(ctx context.Context, viewer presence.UserID) (bool, erro
 }
 
 // Settings returns a record with the settings and plans of u. It returns messages.ErrOldMember while a member runs a
-// release that ignores them. To change one, publish with its key.
+// release that ignores them. To change a setting or plan, call Publish with its key.
 func (s *System) Settings(ctx context.Context, u presence.UserID) (*presence.Record, error) {
 	return s.users.Settings(ctx, u)
 }

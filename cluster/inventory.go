@@ -34,8 +34,10 @@ func (s *shards) onInventory(from string, m *messages.Holdings) bool {
 	return true
 }
 
-// resolve checks each shard that awaits a handoff against the members' inventories. It returns the shards that no other
-// member holds, now served here, and the queued messages to relay to a holder. s.mu must be held.
+// resolve checks each shard that awaits a handoff against the members' inventories, their lists of shards that they
+// hold but do not own. If no other member holds a shard, this node starts to serve it and returns it in opened. If a
+// different member than expected holds it, the shard's queued messages are returned in kept, to be relayed to that
+// member. s.mu must be held.
 func (s *shards) resolve(t *topology.Table) (opened shard.Set, kept []*packet) {
 	held, all := s.heldByOthers(t)
 	for shard, holder := range s.holders {
@@ -60,7 +62,8 @@ func (s *shards) resolve(t *topology.Table) (opened shard.Set, kept []*packet) {
 	return opened, kept
 }
 
-// heldByOthers returns the union of the unsuspected members' inventories, and whether all of them have arrived.
+// heldByOthers returns the shards that other members say they hold without owning them, and whether every member has
+// said which those are. It ignores suspected members.
 func (s *shards) heldByOthers(t *topology.Table) (set shard.Set, all bool) {
 	all = true
 	for i := range t.Members {
@@ -78,8 +81,8 @@ func (s *shards) heldByOthers(t *topology.Table) (set shard.Set, all bool) {
 	return set, all
 }
 
-// HeldElsewhere reports whether another member may still hold users of a shard that this node serves: its inventory
-// lists the shard or has not arrived. It ignores suspected members.
+// HeldElsewhere reports whether another member may still hold users of a shard that this node serves. That is so if a
+// member has reported that it holds the shard, or has not reported its shards yet. Suspected members are ignored.
 func (n *Node) HeldElsewhere(shard uint16) bool {
 	s := &n.shards
 	s.mu.Lock()
@@ -131,7 +134,9 @@ func (s *shards) onHandoffBegin(from string, m *messages.HandoffBegin) uint32 {
 		case inventory.Has(shard):
 			return handoffKeeping
 		}
-		return handoffMerging // the sender has only leftover users; the real holder does its own handoff
+		// The sender does not hold the shard, and has only some leftover users of it. The member that holds the shard
+		// does a handoff of its own.
+		return handoffMerging
 	}
 	return handoffNotReady
 }
@@ -169,8 +174,9 @@ func (s *shards) handedOver(shard uint16, from string) (kept []*packet) {
 	return kept
 }
 
-// stopServing begins the handoff of a shard to the member owner. It returns the shard's active actors, its previous
-// state, and whether it was served as a backup. ok is false if that handoff is no longer needed.
+// stopServing begins the handoff of a shard to the member whose id is owner. It returns the shard's active actors, its
+// previous state, and whether this node was standing in for a suspected owner. ok is false if the handoff is no longer
+// needed.
 func (s *shards) stopServing(shard uint16, owner string) (active []*Mailbox, was shardState, backup, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -183,7 +189,7 @@ func (s *shards) stopServing(shard uint16, owner string) (active []*Mailbox, was
 }
 
 // release gives up a shard whose users were handed over. It reports false if the shard's owner has changed. Call it
-// before sending HandoffEnd, so that no inventory sent after that message lists the shard.
+// before sending HandoffEnd, so that this node never reports the shard as held after that message.
 func (s *shards) release(shard uint16, owner string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -27,13 +27,13 @@ type (
 	Kind = local.Kind
 	// Address names a virtual actor. It is the same on every node.
 	Address = local.Address
-	// Mailbox queues an actor's messages and schedules its turns.
+	// Mailbox queues an actor's messages and schedules the actor to handle them.
 	Mailbox = local.Mailbox
 	// TurnHooks are the methods that a mailbox calls on its actor in addition to Receive.
 	TurnHooks = local.TurnHooks
-	// Spawn creates the actor for one activation.
+	// Spawn creates a virtual actor each time it is loaded into memory.
 	Spawn = local.Spawn
-	// Idle is the message that asks an unused virtual actor to passivate.
+	// Idle is the message that asks an unused virtual actor to leave memory.
 	Idle = local.Idle
 )
 
@@ -93,11 +93,11 @@ type Hooks struct {
 	// Reregister is called with the shards whose users may have lost the registrations of this gateway's endpoints,
 	// because messages to their owner were lost or another node serves them now.
 	Reregister func(shards shard.Set)
-	// Handoff sends the state of a shard's activations to the shard's new owner and returns the number of users sent.
-	// It blocks until the owner has all of them or ctx ends.
+	// Handoff sends the state of a shard's active actors to the shard's new owner and returns the number of users sent.
+	// It blocks until the owner has all of those users or ctx ends.
 	Handoff func(ctx context.Context, shard uint16, active []*Mailbox) (int, error)
-	// PaceHandoff blocks until the handoff of a shard with activations may begin, or the context ends. It is not called
-	// while the node is leaving the cluster.
+	// PaceHandoff blocks until the handoff of a shard with active actors may begin, or the context ends. It is not
+	// called while the node is leaving the cluster.
 	PaceHandoff func(context.Context) error
 }
 
@@ -120,7 +120,7 @@ type Links interface {
 // Node is this process as a member of the cluster. It hosts actors and routes messages to the actors of other members.
 type Node struct {
 	ID     string // the member id, which survives restarts
-	Name   string // the name of this process: the id and the incarnation
+	Name   string // the name of this process: the id plus a number that changes with each restart
 	System *actor.ActorSystem
 	Wheel  *wheel.Wheel
 	Now    func() time.Time
@@ -206,8 +206,8 @@ func (n *Node) Owned(id string) (set shard.Set) {
 	return set
 }
 
-// Each posts msg to every activation of a kind on this node, even if its mailbox is full. An actor that is activated
-// during the call may miss it.
+// Each posts msg to every active actor of a kind on this node, even if its mailbox is full. An actor that is activated
+// during the call may miss the message.
 func (n *Node) Each(kind Kind, msg any) {
 	n.actors.Each(kind, func(m *Mailbox) { m.PostOwn(msg) })
 }

@@ -34,7 +34,7 @@ type rebalancer struct {
 	stop      context.CancelFunc
 	once      sync.Once
 	wg        sync.WaitGroup
-	informed  map[string]uint64 // by member id: the last shards.generation for which it was sent this node's inventory
+	informed  map[string]uint64 // by member id: the shards.generation at which that member last got this node's list of held shards
 	disagreed time.Time         // when members began to disagree about the table; zero while they agree
 	busy      chan struct{}     // semaphore that limits the concurrent handoffs of shards with activations
 	doing     atomic.Int64
@@ -90,7 +90,8 @@ func (r *rebalancer) run(ctx context.Context) {
 	}
 }
 
-// round exchanges shard inventories with the members and hands shards over. It returns false if work remains.
+// round tells the other members which shards this node holds, learns the same from them, and hands shards over to their
+// owners. It returns false if work remains.
 func (r *rebalancer) round(ctx context.Context) bool {
 	generation := r.node.shards.generation.Load()
 	t := r.node.Table()
@@ -135,10 +136,12 @@ func (r *rebalancer) round(ctx context.Context) bool {
 	return informed && !left.Load()
 }
 
-// mayHandOver reports whether shards may move: all members have this node's table, or have disagreed for agreementTime.
-// A member with an older table may believe that it owns a shard. It would miss the handoff, and would serve the shard
-// without its users once this node has left. Waiting costs little, because the real owner needs every member's
-// inventory anyway.
+// mayHandOver reports whether shards may move. They may once all members have the same table as this node, or after the
+// members have disagreed for agreementTime.
+//
+// The wait is needed because a member with an older table may believe that it owns a shard. It would miss the handoff,
+// and would serve the shard without its users once this node has left. Waiting costs little, because the real owner has
+// to wait anyway until every member has reported which shards it holds.
 func (r *rebalancer) mayHandOver(agreed bool, roundBegan time.Time) bool {
 	if agreed {
 		r.disagreed = time.Time{}
@@ -167,8 +170,8 @@ func (r *rebalancer) pending(t *topology.Table) []uint16 {
 	return list
 }
 
-// exchangeInventories exchanges inventories with every unsuspected member that may own shards. It reports whether all
-// of them now have this node's inventory.
+// exchangeInventories exchanges inventories, the lists of shards that a member holds but does not own, with every
+// unsuspected member that may own shards. It reports whether all those members now have this node's inventory.
 func (r *rebalancer) exchangeInventories(ctx context.Context, t *topology.Table, generation uint64) bool {
 	if self, _ := t.Member(r.node.ID); self.Roles&topology.Presence == 0 {
 		return true

@@ -42,17 +42,18 @@ func (in *ingress) notify(m *messages.Notify) {
 	in.node.hooks.Notify(m)
 }
 
-// StampedWrites is the first protocol version in which every write carries a stamp that orders it. Late messages from
-// such members are harmless, so only those from older members are checked for lateness.
+// StampedWrites is the first protocol version in which every write carries a timestamp that orders it among other
+// writes. A late message from a member with this version is harmless, so only messages from older members are checked
+// for lateness.
 const StampedWrites = 5
 
 // lateAfter is the delay, in milliseconds, from which a message counts as late. It is shorter than the time after which
 // a sender suspects this node and resends the message elsewhere.
 const lateAfter = 250
 
-// mayBeAnswered reports whether another replica may already have answered a late request, so that handling it now could
-// undo newer writes. That is impossible if shards have only one copy. A request that its sender has confirmed as still
-// wanted is exempt, or a slow network would bounce it back and forth.
+// mayBeAnswered reports whether another replica may already have answered a late request. Handling the request here as
+// well could then undo newer writes. That cannot happen if shards have only one copy. The result is also false for a
+// request that its sender has confirmed as still wanted, or on a slow network the request would bounce back and forth.
 func (in *ingress) mayBeAnswered(r *messages.Routed) bool {
 	return r.ReplyNode != "" && r.Actor != nodeActor && r.Actor != "" && !r.Handoff && !r.Wanted &&
 		in.node.Table().Copies() > 1
@@ -65,7 +66,7 @@ func (in *ingress) askIfWanted(from string, r *messages.Routed) {
 	in.sendBack(from, r)
 }
 
-// receive handles one message. After a panic it refuses that message, and the rest of the envelope is still handled.
+// receive handles one message. If that panics, the message is refused, and the rest of the envelope is still handled.
 func (in *ingress) receive(from string, r *messages.Routed) {
 	handled := false
 	defer func() {
@@ -228,7 +229,9 @@ func (in *ingress) control(p *packet) {
 	case *messages.Holdings:
 		answer = &messages.HandoffState{}
 		if n.shards.onInventory(p.from, m) {
-			answer = n.shards.inventory() // one exchange informs both members, whichever got the new table first
+			// Reply with this node's own list of held shards. One exchange then informs both members, whichever got the
+			// new table first.
+			answer = n.shards.inventory()
 		}
 	default:
 		if n.handlers.dispatch(p.from, msg, reply) {
@@ -251,8 +254,9 @@ func (in *ingress) skip(from, name string, err error) {
 	in.node.log.Warn("skipped a message from another node", "from", from, "type", ratelog.Truncate(name), "err", err)
 }
 
-// takeAsBackup handles a message whose sender suspects the shard's owner. If this node can still reach the owner, it
-// relays the message there, because every change of the serving node makes all watchers register again.
+// takeAsBackup handles a message that was sent here because its sender suspects the shard's owner. If this node can
+// still reach the owner, it relays the message there. It avoids serving the shard itself, because every change of the
+// serving node makes all watchers register again.
 func (in *ingress) takeAsBackup(p *packet) error {
 	n := in.node
 	shard, t := p.to.Shard(), n.Table()

@@ -80,8 +80,8 @@ func (c *calls) owns(p *packet) (same bool) {
 	return same
 }
 
-// follow records p as the current request of its call, if that call was made on this node. It returns false if the call
-// has ended, so that p need not be sent.
+// follow records p as the current request of the call that waits for its reply, if that call was made on this node. It
+// returns false if the call has ended, in which case p need not be sent.
 func (c *calls) follow(p *packet) bool {
 	id, own, err := c.ownCall(p)
 	if !own {
@@ -116,8 +116,8 @@ func (c *calls) resend(gone map[string]bool) {
 	}
 }
 
-// reroute immediately sends the calls that wait for a suspected member to the member that stands in
-// for it. Calls without a stand-in keep waiting.
+// reroute takes the calls that wait for a suspected member and sends them at once to the replica that stands in for it.
+// Calls for which there is no such replica keep waiting.
 func (c *calls) reroute(member string) {
 	t := c.node.Table()
 	for _, p := range c.Select(func(p *packet) bool {
@@ -131,7 +131,9 @@ func (c *calls) reroute(member string) {
 func (n *Node) reroute(to Address, envelope any) {
 	_, msg, sender := actor.UnwrapEnvelope(envelope)
 	p := &packet{to: to, msg: msg, sender: sender}
-	_, p.handoff = msg.(*messages.Adopt) // mark it as a handoff: relayed like other messages, it could return to its sender
+	// An Adopt message must be marked as part of a handoff. If it were relayed like other messages, it could go back to
+	// the node that sent it.
+	_, p.handoff = msg.(*messages.Adopt)
 	if n.calls.follow(p) {
 		n.routeOrFail(p)
 	}

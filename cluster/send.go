@@ -43,7 +43,8 @@ func PostAll(boxes []*Mailbox, msg any, refused func(i int)) { local.PostAll(box
 // Tell sends a message to a virtual actor on any node. To cross to another node, msg must be a type of package
 // messages. It is lost if that node dies while the message is in transit.
 func (n *Node) Tell(a Address, msg any) error {
-	// Fast path for a local actor, without allocating a packet. A login sends one message to each contact.
+	// Deliver directly to a local actor, without allocating a packet. This path is hot, because a login sends one
+	// message to each watched user.
 	if shard := a.Shard(); !n.closed.Load() && n.shards.takes(shard, false) {
 		if err := n.actors.Deliver(a, shard, msg, false); !errors.Is(err, local.ErrNotServed) {
 			return err
@@ -53,10 +54,10 @@ func (n *Node) Tell(a Address, msg any) error {
 }
 
 // Ask sends a request to a virtual actor and calls done exactly once, with the reply, a refusal or ErrTimeout. done
-// runs in the replying actor's turn or on the timing wheel, and must not block.
+// runs in the goroutine of the replying actor or of the timing wheel, and must not block.
 //
-// If the owner dies before it replies, the request is resent to the next owner. An actor may therefore receive it
-// twice, or after later messages, so a write must carry a stamp (see package order).
+// If the owner dies before it replies, the request is resent to the next owner. An actor may therefore receive a
+// request twice, or after later messages. So a write must carry a stamp that orders it (see package order).
 func (n *Node) Ask(a Address, msg any, timeout time.Duration, done func(any, error)) {
 	n.calls.ask(&packet{to: a, msg: msg}, timeout, done)
 }
@@ -88,7 +89,8 @@ func (n *Node) HandOver(a Address, msg any, timeout time.Duration, done func(any
 	n.calls.ask(&packet{to: a, msg: msg, handoff: true}, timeout, done)
 }
 
-// Request is like Ask, but blocks until the reply arrives or ctx ends. It must not be called in an actor's turn.
+// Request is like Ask, but blocks until the reply arrives or ctx ends. An actor must not call it, because actors must
+// not block.
 func (n *Node) Request(ctx context.Context, a Address, msg any) (any, error) {
 	return n.calls.request(ctx, &packet{to: a, msg: msg})
 }
@@ -113,7 +115,7 @@ type packet struct {
 	from     string // the id of the member that sent the packet here; empty if it began on this node
 	hops     uint32
 	deadline time.Time              // when the caller gives up; zero if unknown
-	wanted   bool                   // the sender has confirmed this late request, so it is accepted however late it is
+	wanted   bool                   // the request arrived late once and its sender still wants it, so it is accepted however late it is
 	failover bool                   // sent to a replica because the sender suspects the owner
 	handoff  bool                   // part of a handoff, so it is accepted before the shard is served
 	sentTo   atomic.Pointer[string] // the id of the member that it was last sent to; nil while this node has it
@@ -251,7 +253,9 @@ func (n *Node) routeHere(p *packet, shard uint16) error {
 		}
 	case stateWaiting:
 		if holder := n.shards.holder(shard, p.from); holder != "" {
-			if n.suspects.has(holder) { // this node is about to stop waiting for that holder
+			// The member that still holds the shard is suspected, so this node is about to stop waiting for it. Try
+			// again shortly.
+			if n.suspects.has(holder) {
 				n.retryLater(p)
 				return nil
 			}
@@ -286,8 +290,8 @@ func (n *Node) routeToOwner(p *packet, shard uint16) error {
 	return nil
 }
 
-// forwardOrReroute forwards a packet, and routes it again if the member became suspected during the send. calls.reroute
-// may have run too early to see the packet.
+// forwardOrReroute forwards a packet, and routes it again if the member became suspected during the send. Normally
+// calls.reroute redirects such packets, but it may have run before this one was marked as sent.
 func (n *Node) forwardOrReroute(to string, p *packet) error {
 	suspected := n.suspects.has(to)
 	call := p.sender != nil && !p.handoff
@@ -345,7 +349,7 @@ func (n *Node) forward(to string, p *packet) error {
 	if p.node != "" {
 		return ErrMoved
 	}
-	n.retryLater(p) // the member is not a peer yet, or no longer
+	n.retryLater(p) // the member has not been added to the peers yet, or has just been removed
 	return nil
 }
 
@@ -369,7 +373,8 @@ func (n *Node) routeToNode(p *packet) error {
 }
 
 // Notify sends a presence state to endpoints on another gateway process. If that process is no longer a member, the
-// state is dropped; a gateway that is still running notices the gap in its periodic check.
+// state is dropped. Should the gateway still be running, its periodic comparison of checksums with the owners finds the
+// loss.
 func (n *Node) Notify(gateway string, m *messages.Notify) {
 	links := n.links.Load()
 	to, ok := n.Table().Member(topology.NodeOf(gateway))

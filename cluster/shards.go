@@ -34,7 +34,8 @@ const (
 	// importTime is how long a shard's handoff may make no progress. After that, the new owner serves the shard and
 	// merges the remaining users when they arrive.
 	importTime = 3 * time.Second
-	// silenceTime is how long the new owner waits for a holder that makes no progress on any handoff.
+	// silenceTime is how long a shard's new owner waits for the member that still holds the shard, if none of that
+	// member's handoffs makes progress.
 	silenceTime = 10 * time.Second
 	// inventoryTime is how long a new owner waits for the members to say which of them holds a shard.
 	inventoryTime = time.Second
@@ -74,7 +75,8 @@ type shards struct {
 	generation atomic.Uint64 // counts the member lists; incremented with mu held
 }
 
-// router is the part of Node that shards uses to pass on kept messages and to announce shards.
+// router is the part of Node that shards uses to pass on the messages that were queued during a handoff, and to
+// announce that shards are served here.
 type router interface {
 	deliver(p *packet, handoff bool) error
 	retryLater(*packet)
@@ -110,7 +112,8 @@ func (s *shards) export(shard uint16) []*Mailbox {
 	return s.actors.Release(shard, func() { s.set(shard, stateExporting) })
 }
 
-// takes reports whether the shard's actors on this node may receive a message. handoff marks one from a handoff.
+// takes reports whether the shard's actors on this node may receive a message now. handoff is true if the message is
+// part of a handoff.
 func (s *shards) takes(shard uint16, handoff bool) bool {
 	switch s.of(shard) {
 	case stateServing:
@@ -123,8 +126,9 @@ func (s *shards) takes(shard uint16, handoff bool) bool {
 	return false
 }
 
-// holder returns the id of the member that still serves a shard that this node owns, or "". from is the sender of the
-// message being routed. If that is the holder, it has stopped serving: the shard moves to stateImporting.
+// holder returns the id of the member that still serves a shard that this node now owns, or "" if there is none. from
+// is the sender of the message being routed. If the message comes from that very member, the member has stopped
+// serving. The shard then moves to stateImporting, and holder returns "".
 func (s *shards) holder(shard uint16, from string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,8 +143,8 @@ func (s *shards) holder(shard uint16, from string) string {
 	return id
 }
 
-// refused records that a member has sent back a message for a shard. If that member is the shard's holder, it has
-// stopped serving, so this node keeps the shard's messages from now on.
+// refused records that a member has sent back a message for a shard. If that is the member that was still serving the
+// shard, it has now stopped, so this node queues the shard's messages from now on.
 func (s *shards) refused(shard uint16, by string) {
 	if s.of(shard) == stateWaiting {
 		s.holder(shard, by)
@@ -216,7 +220,7 @@ func (s *shards) serve(shard uint16) {
 	s.set(shard, stateServing)
 }
 
-// Fire serves the shards that have waited too long for their holder.
+// Fire starts to serve the shards whose handoff to this node has timed out.
 func (s *shards) Fire(_ *wheel.Timer, now time.Time) {
 	defer s.panics.All("the timeouts of handoffs")
 	late := s.late(now)
@@ -249,7 +253,8 @@ func (s *shards) late(now time.Time) (late shard.Set) {
 	return late
 }
 
-// progress extends the deadlines for a shard and its holder, because a handoff message has arrived.
+// progress is called when a handoff message arrives. It extends the deadlines for the shard and for the member that is
+// handing it over.
 func (s *shards) progress(shard uint16) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -272,7 +277,9 @@ func (s *shards) status() Status {
 	return status
 }
 
-// learnEpoch raises this node's epoch to that of a member with the same table, so the next epoch exceeds both.
+// learnEpoch takes note of the epoch, the sequence number of a shard table, from another member's envelope. This node's
+// next table gets a higher epoch. If the member's table has the same hash as this node's, the current table's epoch is
+// raised too.
 func (s *shards) learnEpoch(epoch, hash uint64) {
 	for {
 		heard := s.highestEpoch.Load()
@@ -323,7 +330,8 @@ func (s *shards) assign(old, t *topology.Table) (lost shard.Set) {
 }
 
 // before returns the table that names each shard's previous owner, which is normally old. A joining node has no old
-// table, so it computes one from the other members, counting leaving members if there are no other owners.
+// table, so before computes the table that the other members would have without this node. If none of them can own
+// shards, those that are leaving are counted as owners.
 func (s *shards) before(old, t *topology.Table) *topology.Table {
 	if len(old.Members) > 0 {
 		return old
@@ -343,7 +351,8 @@ func (s *shards) gain(shard uint16, previous topology.Member, alive bool, t *top
 	switch s.of(shard) {
 	case stateHolding:
 		s.set(shard, stateServing)
-	case stateExporting: // the member that has received a part of the shard will hand it back
+	case stateExporting:
+		// This node was handing the shard over. The member that has received some of its users will hand them back.
 		s.awaitInventories(shard)
 	case stateWaiting, stateImporting:
 		name := s.holders[shard]
@@ -355,7 +364,7 @@ func (s *shards) gain(shard uint16, previous topology.Member, alive bool, t *top
 		case !alive || previous.ID == s.self:
 			s.set(shard, stateServing)
 		case s.suspects.has(previous.ID):
-			s.awaitInventories(shard) // another member may serve the shard as a backup
+			s.awaitInventories(shard) // another member may be serving the shard in place of the suspected owner
 		default:
 			s.await(shard, stateWaiting, previous.Name())
 		}
@@ -378,8 +387,8 @@ func (s *shards) lose(shard uint16) []*packet {
 	return nil
 }
 
-// serveAsBackup starts to serve a shard if the owner, and every member before this node in the replica set, is
-// suspected. It reports whether this node is the shard's backup.
+// serveAsBackup starts to serve a shard in place of its owner. It does so only if this node suspects the owner and
+// every other member that precedes it in the replica set. It reports whether this node now stands in for the owner.
 func (s *shards) serveAsBackup(shard uint16) bool {
 	if to, owner, ok := s.suspects.first(s.table.Load(), shard); !ok || owner || to.ID != s.self {
 		return false

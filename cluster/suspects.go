@@ -20,12 +20,12 @@ const (
 	holdDownGrowth = 4
 )
 
-// outageTime is the shortest silence that counts as an outage rather than a flap. After an outage the member is not
-// held down, but used again as soon as it answers.
+// outageTime is the shortest silence that counts as an outage rather than as an unstable connection. After an outage
+// the member is used again as soon as it answers, without first having to answer for a while.
 const outageTime = 10 * time.Second
 
-// suspects tracks the members that this node avoids, because they do not answer or are held down after flapping.
-// Messages for their shards go to the next member of the replica set.
+// suspects tracks the members that this node avoids, because they do not answer or have recently failed again and
+// again. Messages for their shards go to the next member of the replica set.
 type suspects struct {
 	node *Node
 	set  atomic.Pointer[map[string]bool] // the ids of the suspected members; never nil, and replaced rather than modified
@@ -38,7 +38,7 @@ type suspects struct {
 type suspect struct {
 	all      *suspects
 	id       string
-	silent   bool      // true while the member does not answer; false during a hold-down and after it
+	silent   bool      // the member does not answer now; it may still be avoided for a while after this turns false
 	failedAt time.Time // when the member last stopped answering
 	history  flapping.History
 	holdDown wheel.Timer
@@ -52,7 +52,8 @@ func (s *suspects) start(n *Node) {
 
 func (s *suspects) has(id string) bool { return (*s.set.Load())[id] }
 
-// Suspected reports whether this node avoids a member, because it does not answer or is held down after flapping.
+// Suspected reports whether this node avoids a member, because it does not answer or has recently failed again and
+// again.
 func (n *Node) Suspected(id string) bool { return n.suspects.has(id) }
 
 // SuspectsOnly reports whether no member other than id is suspected.
@@ -141,8 +142,8 @@ func (m *suspect) Fire(*wheel.Timer, time.Time) {
 	}
 }
 
-// endHoldDowns stops avoiding the members that flapped but answer again. A leaving node cannot wait for them, and its
-// shards will not move back anyway.
+// endHoldDowns stops avoiding the members that have failed repeatedly but answer now. It is called when this node is
+// leaving: it cannot wait for those members, and its shards will not move back to it anyway.
 func (s *suspects) endHoldDowns() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -182,7 +183,8 @@ func (s *suspects) add(id string) {
 	set[id] = true
 	s.set.Store(&set)
 	n.metrics.suspicions.Inc()
-	if n.Table().Shards(id) > 0 { // a leaving member owns no shards, so no warning is needed
+	// Warn only about a member that owns shards. A member that is leaving owns none.
+	if n.Table().Shards(id) > 0 {
 		n.log.Warn("a member does not answer, others stand in for it", "member", id)
 	}
 	n.shards.giveUpOn(id)

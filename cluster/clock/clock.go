@@ -26,7 +26,8 @@ const (
 	step = 500 * time.Millisecond
 	// judgeEvery is the longest time between two checks of the machine's clock, so a fast clock is soon noticed.
 	judgeEvery = time.Second
-	// near is the largest difference at which two clocks agree. Nodes refuse each other only at a larger one.
+	// near is the largest difference at which two clocks count as agreeing. It is below the difference at which nodes
+	// refuse each other.
 	near = 4500 * time.Millisecond
 	// rememberTime is how long a peer's clock is remembered.
 	rememberTime = 10 * time.Minute
@@ -113,8 +114,8 @@ func (c *Clock) judge() time.Time {
 }
 
 // holds reports whether to ignore a jump of the machine's clock. now is the time with the jump, and monotonic the time
-// without it. The jump is ignored if more peers agree with monotonic than with now. If no peer agrees with either, it
-// is ignored if monotonic is closer to the peers' median. c.mu must be held.
+// without it. The jump is ignored if more peers agree with monotonic than with now. If no peer agrees with either time,
+// the jump is ignored if monotonic is closer than now to the median of the peers' clocks. c.mu must be held.
 func (c *Clock) holds(now, monotonic time.Time) bool {
 	with, against := 0, 0
 	var off []time.Duration // how far monotonic is ahead of each peer's clock
@@ -155,7 +156,8 @@ func (c *Clock) Heard(peer string, unix, offset int64) (first bool) {
 	c.peers[peer] = peerClock{at: now, time: time.UnixMilli(unix), offset: time.Duration(offset) * time.Millisecond}
 	shown := time.UnixMilli(unix)
 	if earlier := before.time.Add(now.Sub(before.at)); known && earlier.Before(shown) {
-		shown = earlier // use the earlier of two readings, since a single one may be wrong
+		// A single reading may be wrong, so use the earlier of this reading and the previous one, advanced to now.
+		shown = earlier
 	}
 	c.follow(shown, now)
 	return !known
@@ -180,9 +182,9 @@ func (c *Clock) Knows(peer string) bool {
 	return ok
 }
 
-// Off returns how far Now is ahead of the time on which the other nodes agree, or 0 unless those nodes outnumber the
-// ones that agree with Now. The parameter most is the largest difference between clocks that agree. This node itself is
-// counted only if serves is true, and a peer only if counts(peer) is true.
+// Off detects that this node's clock is wrong. If more nodes agree on some other time than agree with Now, it returns
+// how far Now is ahead of that other time. Otherwise it returns 0. Two clocks agree if they differ by no more than
+// most. This node itself is counted only if serves is true, and a peer only if counts(peer) is true.
 func (c *Clock) Off(most time.Duration, serves bool, counts func(peer string) bool) time.Duration {
 	now := c.Now()
 	c.mu.Lock()
@@ -248,7 +250,8 @@ func (c *Clock) Latest(now time.Time) time.Time {
 	return now.Add(ahead)
 }
 
-// follow raises the result of Latest to a peer's time, shown. The machine's own time is read. c.mu must be held.
+// follow makes Latest catch up with a peer's clock, unless that clock is too far ahead. shown is the peer's time, and
+// read is the machine's own. c.mu must be held.
 func (c *Clock) follow(shown, read time.Time) {
 	now := read
 	if r := c.reference.Load(); r.holding {

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// A PauseDetector notices that this process was paused: stopped by a signal or a hypervisor, or
-// starved of CPU. Its owner calls Beat regularly, and a gap longer than Limit counts as a pause.
+// A PauseDetector notices that this process was paused: stopped by a signal or a hypervisor, or starved of CPU. Its
+// user calls Beat regularly, and a gap longer than Limit counts as a pause.
 //
-// It reads no clock. Every now argument is the monotonic time since a start of the owner's choice,
-// and that start counts as the first beat. The methods are safe for concurrent use.
+// It reads no clock. Every now argument is the monotonic time since some starting point that the caller chooses, and
+// that starting point counts as the first beat. The methods are safe for concurrent use.
 type PauseDetector struct {
 	// Limit is the longest gap after a beat that is not a pause.
 	Limit time.Duration

@@ -39,8 +39,9 @@ func (d delegate) refuse(n *memberlist.Node, err error) {
 	d.g.refuse(n.Addr.String(), reasonOf(err), fmt.Sprintf("member %q: %v", ratelog.Truncate(n.Name), err))
 }
 
-// NotifyMerge decides whether to merge another node's member list. It refuses the list if all its live members are
-// refused. It checks every member, because any of them may force this node out of the cluster (see checkMode).
+// NotifyMerge decides whether to merge another node's member list. It refuses the list if admit refuses every live
+// member in it. It does not stop at the first acceptable member, because any member may force this node out of the
+// cluster (see checkMode).
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	var refused error
 	var last *memberlist.Node
@@ -57,7 +58,8 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	if err := d.g.exclusion(); err != nil || taken {
 		return err
 	}
-	if errors.Is(refused, errDevelopment) { // count it here: memberlist does not call NotifyAlive for a refused list
+	// Count this refusal here, because memberlist does not call NotifyAlive for the members of a refused list.
+	if errors.Is(refused, errDevelopment) {
 		d.refuse(last, refused)
 	}
 	return refused
@@ -169,8 +171,9 @@ var (
 	errProduction  = errors.New("a node in development mode gives tokens to everybody, so it must not be in a cluster with nodes that have an issuer")
 )
 
-// checkMode refuses a development member if this node is in production mode. In the reverse case this node excludes
-// itself from the cluster: it could otherwise read real users through members that announce no mode.
+// checkMode keeps development and production nodes apart. A production node refuses a member in development mode. A
+// development node that meets a production member leaves the cluster. If it stayed, it could read real users through
+// members that announce no mode.
 func (g *Gossip) checkMode(other topology.Member) error {
 	switch own := g.config.Self.Mode; {
 	case own == topology.Production && other.Mode == topology.Development:

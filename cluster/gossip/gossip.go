@@ -56,9 +56,9 @@ type Gossip struct {
 	addr     netip.AddrPort
 	seeds    []seed
 	met      []netip.AddrPort // addresses of the members met so far; only the seek goroutine changes it
-	written  bool             // met has been saved to Config.MetFile
+	written  bool             // the addresses in met have been saved to Config.MetFile
 	keys     *keys            // nil without encryption
-	dice     *rand.Rand       // used only by the seek goroutine
+	dice     *rand.Rand       // random numbers; used only by the seek goroutine
 	roster   roster
 	warnings *ratelog.Log
 	panics   *panics.Log
@@ -292,7 +292,8 @@ func (g *Gossip) tell() {
 		case <-g.redescribed:
 		}
 		for !g.leaving.Load() && g.advertise(time.Second) != nil {
-			// Retry: no member was reached, or memberlist dropped the update because of a concurrent refutation.
+			// Try again. Either no member was reached, or memberlist dropped the update because it was refuting a
+			// suspicion of this node at the same time.
 			if !g.pause(g.tuning.debounce) {
 				return
 			}
@@ -467,10 +468,12 @@ type tuning struct {
 // fails after 0.25 s. The member is then suspected for 0.75 s (0.9 s with 16 members) if another member confirms the
 // suspicion, and twice as long if not.
 //
-// probe must exceed twice the timeout, which is when the negative answers to indirect probes arrive. Otherwise the
-// probing member considers itself unhealthy. Gossip rounds are frequent, so that a suspected member can refute the
-// suspicion in time. Each member repeats an update for two rounds: with one round, one of nine members misses it one
-// time in twenty, until the next exchange of the complete state.
+// The probe interval must be more than twice the probe timeout, because the negative answers to indirect probes take
+// that long to arrive. Without them, the probing member considers itself unhealthy.
+//
+// Gossip rounds are frequent, so that a suspected member can refute the suspicion in time. Each member repeats an
+// update for two rounds. With only one round, one of nine members would miss one update in twenty until the next
+// exchange of the complete state.
 var tuned = tuning{
 	probe: 250 * time.Millisecond, timeout: 110 * time.Millisecond, spread: 50 * time.Millisecond,
 	debounce: 100 * time.Millisecond, rereadKeys: 2 * time.Second,

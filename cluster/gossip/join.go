@@ -22,11 +22,11 @@ import (
 )
 
 const (
-	sought     = 16               // one search tries at most this many seeds, and as many missing members
+	sought     = 16               // one search contacts at most this many seeds, and at most this many missing members
 	searchers  = 4                // number of addresses that are contacted concurrently
 	startTime  = 10 * time.Second // unreachable seeds cause no warning for this long, since they may be starting too
 	heartbeat  = time.Second      // longest time that the search for members sleeps
-	stoppedFor = 2 * time.Second  // if that sleep overruns by more than this, the process was paused
+	stoppedFor = 2 * time.Second  // if the search's sleep overruns by more than this, the process was paused
 )
 
 // seek contacts the seeds until one is reached, and again whenever members are missing. After a pause of this process
@@ -74,8 +74,8 @@ func (g *Gossip) incomplete() bool {
 		len(g.seeds)+len(g.met) > 0 && g.alone() || g.hasUnknownSeed()
 }
 
-// hasUnknownSeed reports whether a seed's IP address belongs to no live member. It may be a node that has lost its data
-// and runs as its own cluster.
+// hasUnknownSeed reports whether a seed's IP address belongs to no live member. Such a seed may be a node that has lost
+// its data and now runs as a cluster of its own.
 func (g *Gossip) hasUnknownSeed() bool {
 	known := map[string]bool{g.Addr(): true}
 	for _, p := range g.roster.known() {
@@ -98,7 +98,8 @@ func (g *Gossip) search(paused bool, failures int) int {
 	switch {
 	case g.ctx.Err() != nil:
 		return failures
-	case reached > 0, err == nil && len(addrs) == 0: // with no addresses and no error, the only seed is this node itself
+	// If there is no address to contact and no error, the only seed is this node itself.
+	case reached > 0, err == nil && len(addrs) == 0:
 		g.lastJoin.Store(nil)
 		if reached == 0 && g.expected() == 0 && !g.joined.Load() {
 			g.config.Log.Warn("the only seed is this node itself, so it serves alone: set --expect 2 to wait for another, or 1 if that is meant")
@@ -125,8 +126,8 @@ func (g *Gossip) search(paused bool, failures int) int {
 	return failures + 1
 }
 
-// targets returns the addresses to contact: the seeds and the dead members, or a random sample if there are many. After
-// a pause it includes the live members.
+// targets returns the addresses to contact: the seeds and the dead members, or a random sample if there are many. If
+// this process has just been paused, it includes the live members too.
 func (g *Gossip) targets(ctx context.Context, paused bool) ([]netip.AddrPort, error) {
 	addrs, err := g.tuning.lookup.resolve(ctx, g.seeds)
 	addrs = some(g.dice, addrs)
@@ -204,8 +205,8 @@ func advice(err error) string {
 // aloneAfter is how long a node without seeds searches for the members of its last run before it starts alone.
 const aloneAfter = 3 * time.Second
 
-// Met returns the addresses saved in a Config.MetFile. A missing or unreadable file gives no addresses and no error,
-// since the file only spares the operator from listing seeds.
+// Met returns the members' addresses that an earlier run saved in a Config.MetFile. A missing or unreadable file gives
+// no addresses and no error, since the file is only a convenience: it spares the operator from listing seeds.
 func Met(file string) (addrs []netip.AddrPort) {
 	seeds, _ := readSeeds(file)
 	for _, s := range seeds {
@@ -217,7 +218,7 @@ func Met(file string) (addrs []netip.AddrPort) {
 }
 
 // remember saves the other members' addresses to Config.MetFile when they have changed, omitting members that have
-// left. The file from the last run is kept until another member has been met.
+// left. It does not overwrite the file from the last run until this node has met another member.
 func (g *Gossip) remember() {
 	peers := g.roster.known()
 	if g.config.MetFile == "" || len(peers) < 2 && !g.forgot.Load() || g.leaving.Load() {
@@ -265,7 +266,7 @@ const (
 type seed struct {
 	host string // an IP address, or a name whose addresses are all tried
 	port uint16
-	dns  bool // it was written as dns:name:port, as for a headless service of Kubernetes
+	dns  bool // the seed was written as dns:name:port, as for a headless service of Kubernetes
 	file string
 }
 

@@ -76,7 +76,8 @@ func (k *keys) fingerprints() string {
 	return strings.Join(list, ",")
 }
 
-// reload reads the key file and moves the keyring towards it. If the file is invalid, its last valid version applies.
+// reload reads the key file and updates the keyring from it, with the delays that settle applies. If the file is
+// invalid, its last valid version is used.
 func (k *keys) reload(now time.Time) error {
 	list, err := ReadKeys(k.path)
 	if err == nil {
@@ -167,8 +168,9 @@ func lacking(members []Peer, fingerprint string) (names []string) {
 	return names
 }
 
-// drop removes keys from the ring. Unless a key is the last in the ring, memberlist's RemoveKey modifies a slice that
-// its receiver may be reading. So drop first moves the remaining keys to the front, ending with the primary key.
+// drop removes keys from the ring. memberlist's RemoveKey is safe only for the ring's last key. For any other key it
+// modifies a slice that the goroutine that decrypts messages may be reading. So drop first moves the keys that stay to
+// the front, in their old order, which leaves the keys to be removed at the end.
 func (k *keys) drop(list [][]byte) error {
 	if len(list) == 0 {
 		return nil

@@ -32,7 +32,8 @@ var reasons = []string{
 	reasonMode, reasonStreams, reasonFull,
 }
 
-// lines maps parts of log lines to refusal reasons, since memberlist only logs its refusals. The first match applies.
+// lines maps substrings of memberlist's log lines to reasons for refusing a message. memberlist reports its refusals
+// only in its log. The first match applies.
 var lines = []struct{ part, reason string }{
 	{"ignoring alive message for", ""}, // not counted here: NotifyAlive or another log line reports the same refusal
 	{"unacceptable label", reasonCluster},

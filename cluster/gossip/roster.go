@@ -22,8 +22,9 @@ const (
 	forgetDead = 24 * time.Hour // a member that has been dead for longer is no longer searched for
 	forgetLeft = 10 * time.Minute
 
-	// holdTime is how long a flapping member stays in the list after it is declared dead, so that shards are not copied
-	// every time its connection breaks briefly. It covers the next search, which comes within 11 s.
+	// holdTime is how long a flapping member stays in the member list after it is declared dead, so that shards are not
+	// copied every time its connection breaks briefly. That is long enough for the next search for missing members,
+	// which comes within 11 s.
 	holdTime = 15 * time.Second
 	// A member declared dead stays listed for up to doubtTime while its data port answers, checked every askEvery.
 	doubtTime = time.Minute
@@ -70,7 +71,7 @@ type record struct {
 	Peer
 	meta          []byte // the member's last encoded description
 	history       flapping.History
-	flappingUntil time.Time // if the member dies before this time, it stays in the list for holdTime
+	flappingUntil time.Time // if the member dies before this time, it stays in the member list for holdTime
 
 	streamed int // consecutive probes that the member answered only over TCP
 
@@ -85,7 +86,8 @@ func (p *record) fail(now time.Time) {
 	}
 }
 
-// heldFor returns how much longer a dead, flapping member stays in the list.
+// heldFor returns how much longer a dead member stays in the member list because its connection fails often. It returns
+// 0 for any other member.
 func (p *record) heldFor(now time.Time) time.Duration {
 	if p.State != Dead || !p.Since.Before(p.flappingUntil) {
 		return 0
@@ -163,7 +165,7 @@ func (r *roster) seen(m topology.Member, gossip string, meta []byte) {
 	r.forget()
 }
 
-// same returns the already decoded member if its description is unchanged.
+// same returns the named member as it was last decoded, if its encoded description still equals meta.
 func (r *roster) same(name string, meta []byte) (topology.Member, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -215,8 +217,8 @@ func (r *roster) answered(name string, well bool) bool {
 // streamedTimes is the number of consecutive TCP-only probes that cannot be explained by random packet loss.
 const streamedTimes = 5
 
-// streamed records that a member answered a probe only over TCP, and returns the member's gossip address. The result
-// tell is true once for each member process: when enough such probes have shown that UDP is blocked.
+// streamed records that a member answered a probe only over TCP, and returns the member's gossip address. tell is true
+// if this probe completes the evidence that UDP is blocked. That happens at most once for each member process.
 func (r *roster) streamed(name string) (gossip string, tell bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -245,8 +247,9 @@ func (r *roster) forget() {
 	}
 }
 
-// members returns the list for Config.Changed, sorted by id: this node, the live members, and dead members that flap or
-// still answer on their data port. If the duration is not zero, compute the list again when it has passed.
+// members returns the list for Config.Changed, sorted by id. It has this node, the live members, and dead members that
+// flap or still answer on their data port. If after is not zero, the caller must call members again after that time,
+// because a dead member may then drop out.
 func (r *roster) members() (list []topology.Member, after time.Duration) {
 	self := r.own().ID
 	for _, p := range r.known() {
@@ -322,8 +325,8 @@ func (r *roster) successor() (Peer, bool) {
 	return Peer{}, false
 }
 
-// The answer to a probe carries the sync latency of the member's disk, in microseconds as a varint. Earlier releases
-// send no payload and ignore this one. Bytes after the number are skipped.
+// The answer to a probe carries the time that the member's disk takes for a sync, in microseconds as a varint. Earlier
+// releases send no payload, and ignore any that they receive. Bytes after the number are skipped.
 
 // syncTimeAge is how long a member's reported sync latency stays valid.
 const syncTimeAge = 1500 * time.Millisecond
@@ -343,7 +346,8 @@ func (r *roster) noteSyncTime(name string, payload []byte) {
 	}
 }
 
-// SyncTimes returns the disk sync latencies that recently probed shard owners have reported, about six at most.
+// SyncTimes returns the disk sync latencies that other shard owners have reported in their answers to recent probes. It
+// returns about six values at most.
 func (g *Gossip) SyncTimes() (times []time.Duration) {
 	r := &g.roster
 	r.mu.Lock()
@@ -367,8 +371,9 @@ var (
 // Earlier releases ignore it.
 const forgetMessage = "forget "
 
-// Forget makes all live members drop the departed members with the given name or id. These are no longer listed,
-// counted as missing or searched for, but can join again. The second result lists the members that were not reached.
+// Forget makes all live members drop the dead or departed members that have the given name or id. A forgotten member is
+// no longer listed, counted as missing or searched for, but can join again. untold lists the live members that could
+// not be reached.
 func (g *Gossip) Forget(member string) (forgotten, untold []Peer, err error) {
 	err = ErrUnknownMember
 	var ids []string

@@ -36,7 +36,7 @@ type limitedTransport struct {
 	memberlist.Transport
 	refuse    func(from, reason, why string)
 	panics    *panics.Log
-	from      netip.Addr     // local address of outgoing streams; zero for a transport from Config
+	from      netip.Addr     // local address of outgoing streams; zero if Config.Transport is used
 	advertise netip.AddrPort // the address to announce; if zero, the listening address is used
 	streams   chan net.Conn
 	ctx       context.Context
@@ -150,7 +150,9 @@ func (t *limitedTransport) dial(addr string, timeout time.Duration) (net.Conn, e
 
 // Shutdown closes the port and every stream.
 func (t *limitedTransport) Shutdown() error {
-	err := t.Transport.Shutdown() // before t.stop: the inner transport needs accept to keep receiving until it has ended
+	// Shut the inner transport down before calling t.stop. It can finish only while t.accept still takes its
+	// connections.
+	err := t.Transport.Shutdown()
 	t.stop()
 	t.accepting.Wait()
 	t.mu.Lock()

@@ -215,7 +215,8 @@ func (c *Credentials) transport() credentials.TransportCredentials {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &c.current.Load().certificate, nil
 		},
-		// This is still secure: VerifyConnection checks the chain, and the cluster's name instead of a host name.
+		// Skipping the standard check is safe, because VerifyConnection does its own. It verifies the chain, and checks
+		// the cluster's name instead of a host name.
 		InsecureSkipVerify: true,
 		VerifyConnection:   check(x509.ExtKeyUsageServerAuth),
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
@@ -233,11 +234,13 @@ func (c *Credentials) transport() credentials.TransportCredentials {
 	})
 }
 
-// authorityExpiry returns when the last of a certificate's chains expires, ignoring the leaf itself. An old authority
-// that is still in ca.pem but has not signed the leaf is in no chain, so it does not count.
+// authorityExpiry returns how long the authorities above a certificate stay valid, given the certificate's verified
+// chains. If there are several chains, the one that lasts longest counts. An old authority that is still in ca.pem but
+// has not signed the certificate is in no chain, so it does not count.
 func authorityExpiry(chains [][]*x509.Certificate) (last time.Time) {
 	for _, chain := range chains {
-		above := chain[min(1, len(chain)-1):] // a leaf may be its own authority
+		// Skip the leaf, unless it is the whole chain because it is its own authority.
+		above := chain[min(1, len(chain)-1):]
 		first := slices.MinFunc(above, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 		if first.NotAfter.After(last) {
 			last = first.NotAfter

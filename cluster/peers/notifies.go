@@ -58,8 +58,8 @@ func (q *notifies) add(n *messages.Notify, size int, room bool) (replaced int, o
 	return replaced, true
 }
 
-// supersede removes n's endpoints from the older states of the same publisher, and drops the states that are left with
-// no endpoint. It returns the oldest place that has become free, or nil.
+// supersede removes n's endpoints from the older queued states of the same publisher, and drops the states that are
+// left with no endpoint. It returns the queue entry of the oldest dropped state, which n can reuse, or nil.
 func (q *notifies) supersede(h uint64, n *messages.Notify) (place *waiting, replaced int) {
 	if n.Released {
 		return nil, 0

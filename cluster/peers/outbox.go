@@ -23,7 +23,7 @@ var (
 
 const (
 	maxQueued       = 10_000              // limit of messages that wait for one peer
-	maxStates       = 100_000             // limit of presence states that wait for one peer: two seconds of a login storm
+	maxStates       = 100_000             // limit of presence states that wait for one peer; a login storm makes this many in two seconds
 	maxQueuedBytes  = 32 << 20            // limit of the total size of waiting messages and states
 	maxUnacked      = 64                  // limit of unacknowledged envelopes
 	maxUnackedBytes = 4 << 20             // limit of the total size of unacknowledged envelopes
@@ -92,7 +92,7 @@ type outbox struct {
 	unackedBytes int       // total encoded size of unacked
 	filled       int       // 1 while pack encodes an envelope that is in neither the queues nor unacked
 	unsent       int       // index in unacked of the first envelope not yet sent on this connection
-	stalledSince time.Time // since when the peer has acknowledged nothing; compared with giveUpAfter
+	stalledSince time.Time // the peer has acknowledged nothing since this time; compared with giveUpAfter
 	quietSince   time.Time // like stalledSince, but also reset by each new connection; see cutAfter
 	retryAt      time.Time
 	helloAt      time.Time
@@ -101,7 +101,7 @@ type outbox struct {
 
 	suspicion suspicion
 	rtt       roundTrip
-	reported  bool // whether Node.Suspect was last told that the peer is suspected
+	reported  bool // the value that was last passed to Node.Suspect for this peer
 
 	ackDue ackDue
 	timer  wheel.Timer
@@ -268,7 +268,8 @@ func (o *outbox) acked(stream, seq uint64) {
 	o.unsent = max(o.unsent-n, 0)
 	now := o.peers.config.Now()
 	o.rtt.end(seq, now)
-	if o.hasAcked && !o.suspicion.suspected { // the delay of a suspected peer does not reflect its load
+	// Learn from this delay how busy the peer is. The delay of a suspected peer says nothing about its load.
+	if o.hasAcked && !o.suspicion.suspected {
 		o.suspicion.patience.note(now.Sub(o.stalledSince)-o.rtt.least, now)
 	}
 	o.stalledSince, o.quietSince, o.failures, o.hasAcked = now, now, 0, true
@@ -471,7 +472,8 @@ func (o *outbox) giveUp(now time.Time) bool {
 		lost += len(o.routed) + len(o.returned)
 		o.routed, o.returned, o.bytes = nil, nil, 0
 	}
-	if lost == 0 { // only an empty probe is pending, and it can keep waiting
+	// No messages are at stake. The only unacknowledged envelope is an empty probe, which can keep waiting.
+	if lost == 0 {
 		o.stalledSince = now
 		o.mu.Unlock()
 		return true
@@ -554,8 +556,8 @@ func (o *outbox) fill() {
 	}
 }
 
-// fitting returns how many messages from the front of q fit the limits, and their size. A first message that is too
-// large still fits, as long as there is any room.
+// fitting returns how many messages from the front of q fit the limits, and their total size. As long as the limits are
+// above zero, the first message is taken even if it is too large.
 func fitting(q []*messages.Routed, items, bytes int) (n, size int) {
 	page := limit.Page{Room: bytes}
 	for n < len(q) && n < items && bytes > 0 && page.Take(routedSize(q[n])) {

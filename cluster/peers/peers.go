@@ -39,8 +39,8 @@ type Config struct {
 	Fatal       func(error) // shuts the process down after an unrecoverable error; if nil, Peers panics
 	Node        Node
 	Clock       Clock
-	// Met is called after the first connection to a member's process, which shows that its certificate is valid. It is
-	// called again after the first reading of that process's clock. It must not block.
+	// Met is called after the first connection to a member's process, because that connection proves the member's
+	// certificate valid. It is called again after the first reading of that process's clock. It must not block.
 	Met func()
 }
 
@@ -181,7 +181,9 @@ func (p *Peers) SetMembers(list []topology.Member) {
 			p.drop(id, was.out)
 		}
 	}
-	for _, n := range fresh { // start these last, so that the old and new outbox of a member never both call Suspect
+	// Start the new outboxes only after the old ones are closed, so that two outboxes never call Node.Suspect for the
+	// same member at once.
+	for _, n := range fresh {
 		go n.out.run()
 		n.out.poke()
 	}

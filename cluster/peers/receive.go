@@ -40,7 +40,8 @@ func (b *inbounds) of(m topology.Member) *inbound {
 		return in
 	}
 	if b.byID == nil || len(b.byID) >= maxInbounds {
-		b.byID = map[string]*inbound{} // safe to reset: the roster keeps its own pointers for the current members
+		// Forgetting all entries is safe, because the roster has its own pointers to those of the current members.
+		b.byID = map[string]*inbound{}
 	}
 	in = &inbound{incarnation: m.Incarnation}
 	b.byID[m.ID] = in
@@ -207,8 +208,8 @@ type unknownPeers struct {
 	began   map[string]time.Time // by process name: when the wait for the node began
 }
 
-// wait blocks until roster r is replaced, and reports whether it was. It gives up when the node's meetTime is used up,
-// when too many connections are waiting, or when done is closed.
+// wait blocks until the member list r is replaced by a newer one, and reports whether it was. It gives up once the
+// unknown node m has been waited for during meetTime, if too many connections are waiting, or when done is closed.
 func (s *unknownPeers) wait(done <-chan struct{}, r *roster, m topology.Member, now time.Time) bool {
 	left := s.left(m.Name(), now)
 	if left <= 0 {
@@ -249,9 +250,9 @@ func (s *unknownPeers) left(name string, now time.Time) time.Duration {
 	return meetTime - now.Sub(began)
 }
 
-// lateness estimates how late a peer's envelopes are. The offset between the two clocks is unknown, so an envelope is
-// compared with the fastest one of the last two periods that had traffic. That also adapts to clock drift and to
-// suspended machines.
+// lateness estimates how late a peer's envelopes are. The offset between the two nodes' clocks is unknown, so each
+// envelope's travel time is compared with the shortest recent one. Recent means within the last two periods
+// (latenessPeriod) that had traffic, so the estimate also adapts to clock drift and to suspended machines.
 type lateness struct {
 	began       int64 // start of the current period; 0 before the first envelope
 	least, last int64 // smallest arrival time minus send time, in ms, in the current and in the previous period
@@ -260,7 +261,7 @@ type lateness struct {
 const latenessPeriod = 10_000 // in milliseconds
 
 // of returns by how many milliseconds an envelope was slower than the fastest recent one, or 0 if it has no send time.
-// The arguments are the uptimes (Peers.age) of the sender when it sent the envelope and of this node now.
+// sent is the sender's uptime (Peers.age) when it sent the envelope, and now is this node's uptime.
 func (l *lateness) of(sent, now uint64) uint64 {
 	if sent == 0 {
 		return 0

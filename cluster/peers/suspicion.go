@@ -8,13 +8,14 @@ import (
 
 const (
 	suspectAfter = 300 * time.Millisecond // shortest time without an acknowledgement after which a peer is suspected
-	suspectFirst = cutFirst               // the timeout before a process's first acknowledgement; it may not know this member yet
+	suspectFirst = cutFirst               // the timeout until a process first acknowledges; longer, since it may not know this member yet
 	checkEvery   = 25 * time.Millisecond  // interval between checks while an envelope is unacknowledged
 	stallAfter   = 100 * time.Millisecond // a check that is later than this means that this process was paused
 )
 
-// suspicion tracks whether a peer is suspected, which it is from a missed acknowledgement until the next one arrives.
-// If there is no other traffic, an empty envelope is sent to provoke an acknowledgement.
+// suspicion tracks whether a peer is suspected of having failed. A peer is suspected from the moment an acknowledgement
+// is overdue until the next one arrives. If there is no other traffic, an empty envelope is sent to provoke an
+// acknowledgement.
 type suspicion struct {
 	suspected bool
 	since     time.Time           // when the suspicion began
@@ -67,7 +68,8 @@ func (o *outbox) clearSuspicion() {
 	}
 }
 
-// checkSilence suspects a peer that was silent too long. It returns true if Node.Suspect is due. o.mu must be held.
+// checkSilence suspects a peer that was silent too long. It returns true if the peer's state has changed since it was
+// last reported to Node.Suspect. o.mu must be held.
 func (o *outbox) checkSilence(now time.Time) (news bool) {
 	s := &o.suspicion
 	switch {
@@ -145,7 +147,8 @@ type patience struct {
 	at      time.Time // when the slowest acknowledgement arrived
 }
 
-// note records how long an acknowledgement took. A wait above maxPatience is ignored: this process was paused.
+// note records how long an acknowledgement took. A wait above maxPatience is ignored, because it means that this
+// process was paused.
 func (p *patience) note(waited time.Duration, now time.Time) {
 	if waited <= maxPatience && waited > p.recent(now) {
 		p.slowest, p.at = waited, now

@@ -163,7 +163,8 @@ func (t *transport) close() {
 	t.handshaker.links.Close()
 }
 
-// handshaker does the handshake of every connection, counts the failures, and takes links away from gRPC.
+// handshaker does the handshake of every connection and counts the failures. It passes incoming plain TCP links to the
+// link.Acceptor, and leaves the other connections to gRPC.
 type handshaker struct {
 	credentials.TransportCredentials
 	peers *Peers

@@ -10,8 +10,8 @@ import (
 // nobody marks a shard that has no owner yet.
 const nobody = -1
 
-// caller is a member during the assignment of shards. It calls (asks for) every shard once, in a pseudo-random order
-// that depends only on its ID.
+// caller is a member's state during the assignment of shards. The member asks for ("calls") every shard once, in a
+// pseudo-random order that depends only on its ID.
 type caller struct {
 	place int32 // the member's index in Table.Members
 	state uint64
@@ -88,8 +88,9 @@ func (t *Table) assignOwners(callers []*caller) {
 }
 
 // assignReplicas chooses each shard's other replicas. The members ask for shards in the same order as in assign, but
-// without a limit, so the member that would take over from the owner most likely has a copy. Places in a replica set
-// are reserved for missing zones until the set spans as many zones as it can.
+// with no limit on how many they get. So the member that would take a shard over from its owner most likely has a copy.
+// A member is passed over if its zone is already in the replica set and the remaining places are needed for other
+// zones.
 func (t *Table) assignReplicas(callers []*caller, zones int) {
 	type count struct{ members, zones int }
 	var have [shard.Count]count
@@ -177,7 +178,8 @@ func (d digest) text(s string) digest {
 	return d
 }
 
-// hash returns the hash of a member list. The zero value of a field that is added later must not change the hash.
+// hash returns the hash of a member list. If a field is added to Member, its zero value must leave the hash unchanged,
+// so that old and new nodes agree.
 func hash(members []Member) uint64 {
 	d, heeded := emptyDigest, heedsSlowDisks(members)
 	for i := range members {

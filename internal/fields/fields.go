@@ -28,7 +28,7 @@ func Vary[T any](zero T, skip ...string) (full T, variants map[string]T) {
 }
 
 type filler struct {
-	changed string // path of the field that gets the other value
+	changed string // path of the one field whose value differs from the full value's; "" if none
 	skip    []string
 	paths   []string // paths of the fields that have been set
 }

@@ -209,8 +209,8 @@ func (c *client) sendNext(next *measure.Publish) {
 	}
 }
 
-// onBatch records a batch and reports whether it is new. A repeated batch only needs to be acknowledged. size is used
-// for lazy acknowledgements, which only WebSockets have.
+// onBatch records a batch and reports whether it is new. A repeated batch only needs to be acknowledged. The batch's
+// size matters only to a WebSocket client that acknowledges lazily, that is, several batches at a time.
 func (c *client) onBatch(seq uint64, size int, now time.Time) (fresh bool) {
 	r := c.run.recorder
 	r.Add(measure.Batches, 1)

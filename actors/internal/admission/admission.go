@@ -38,7 +38,8 @@ type Control struct {
 	barriers     barriers
 	logins       *backlog.Gate
 	withoutHello atomic.Int64 // admitted connections whose hello is still awaited
-	queuedAt     atomic.Int64 // when a long wait for admission last ended here, in unix ms
+	// queuedAt is when a login was last admitted or given up after waiting for longLoginWait or more, in unix ms.
+	queuedAt     atomic.Int64
 	loginsQueued func()
 }
 
@@ -122,7 +123,8 @@ type barriers struct {
 	least map[string]time.Duration // the shortest round trip, by member id
 }
 
-// next returns the ID of the next other owner that can answer a backlog probe.
+// next picks the member for the next backlog probe, in rotation. It skips this node, pure gateways, suspected members
+// and those too old to answer a probe.
 func (b *barriers) next(n *cluster.Node) (id string, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -6,7 +6,8 @@ const (
 	// MaxListRequests bounds a gateway's concurrent requests for stored watch lists. Without it, owners would answer
 	// too late in a login storm and the requests would be repeated.
 	MaxListRequests = 256
-	// MaxListRequestsWaiting bounds the requests that are queued behind the concurrent ones.
+	// MaxListRequestsWaiting bounds the requests for stored watch lists that are queued because MaxListRequests are
+	// already running.
 	MaxListRequestsWaiting = 200_000
 )
 

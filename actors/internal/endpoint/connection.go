@@ -42,7 +42,8 @@ func isOpen(conn Conn) bool {
 // reads the stored watch list and registers with every watched user again.
 func (e *endpoint) onAttach(m *attach) {
 	if e.bye != nil {
-		e.signOut() // the caller sees the endpoint end and retries with a new one
+		// Finish the pending sign-out first. Gateway.Attach sees this endpoint end, and retries with a new one.
+		e.signOut()
 		return
 	}
 	if e.leaving {
@@ -55,7 +56,7 @@ func (e *endpoint) onAttach(m *attach) {
 	}
 	if e.erased {
 		e.client.disconnect(CloseSuperseded)
-		e.end() // the caller sees the endpoint end and retries with a new one
+		e.end() // Gateway.Attach sees this endpoint end, and retries with a new one
 		return
 	}
 	now := e.gw.Now()
@@ -95,7 +96,8 @@ func (e *endpoint) onAttach(m *attach) {
 	e.watches.read()
 }
 
-// resumes reports whether a client can resume: its token must match, and the queue must hold every batch after last.
+// resumes reports whether a client can resume its session. The session argument must match the resume token, and the
+// queue must still hold every batch after last, the last sequence number that the client received.
 func (e *endpoint) resumes(session string, last uint64) bool {
 	return e.resumeToken != (secret{}) && session == e.resumeToken.String() && e.postedAck <= last && last <= e.queue.LastSeq()
 }
@@ -122,7 +124,9 @@ func (e *endpoint) begin() {
 	e.queue = trouter.Queue[*Update]{}
 	e.watches.wave = registrationWave{}
 	if e.mutual != nil {
-		e.mutual.known = false // the client may have got higher versions at another gateway
+		// Ask the owner again whether the user is hiding. The client may have got higher versions at another gateway,
+		// and asking again moves this endpoint's versions past them.
+		e.mutual.known = false
 	}
 	for i := range e.watches.list {
 		e.watches.list[i].setVersion(0)
@@ -167,7 +171,7 @@ func (c *connection) disconnectKeepingLease(r CloseReason) {
 
 // supersededElsewhere reports that the client has connected to another gateway.
 type supersededElsewhere struct {
-	openedAt int64 // when that connection was opened, in unix ms; 0 if unknown
+	openedAt int64 // when the connection to the other gateway was opened, in unix ms; 0 if unknown
 }
 
 // onSuperseded ends the endpoint because its client has connected to another gateway, which takes over the session and
@@ -235,7 +239,9 @@ func (e *endpoint) signOut() {
 	e.signedOut.Store(true)
 	conn, gateway, openedAt := e.client.conn, e.gw.Node.Name, e.client.openedAt
 	var writes []write.Request
-	if e.session.alive || m.id != 0 && !e.key.User.Application() { // even if this endpoint knows of no session, the device may have published one through another gateway
+	// A client that wants an answer has its session cleared even if this endpoint knows of none, because the device may
+	// have published one through another gateway.
+	if e.session.alive || m.id != 0 && !e.key.User.Application() {
 		end := e.session.publication(presence.Mutation{Op: presence.Clear, Key: presence.SessionKey(e.key.ID)}, e.gw.Now())
 		writes = append(writes, end.Message)
 	}
@@ -255,7 +261,7 @@ func (e *endpoint) signOut() {
 	}
 }
 
-// farewell answers a bye after its endpoint has ended, and closes the connection.
+// farewell answers a client's sign-out (bye) after the endpoint has ended, and then closes the connection.
 type farewell struct {
 	conn Conn // nil if the client is disconnected or wants no answer
 	id   uint64

@@ -22,13 +22,15 @@ type Update struct {
 	Publisher presence.UserID
 	Version   presence.Version
 	State     presence.State
-	received  int64            // when the front end received the publish, in unix ns; 0 if no publish caused the update
-	due       int64            // received plus the delay added by pacing; 0 if unknown
-	span      *tracing.Span    // traces the delivery by this gateway
-	arrived   time.Time        // when the update reached this gateway; zero for a snapshot
-	replaces  presence.Version // the owner's version if an endpoint has given the update its own; see mutualHiding
-	of        *watchedUser
-	renders   [4]render
+	received  int64         // when the front end received the publish, in unix ns; 0 if no publish caused the update
+	due       int64         // received plus the delay added by pacing; 0 if unknown
+	span      *tracing.Span // traces the delivery by this gateway
+	arrived   time.Time     // when the update reached this gateway; zero for a snapshot
+	// replaces is set only if an endpoint has put a version of its own into Version, for mutual hiding. It holds the
+	// version that the publisher's owner sent.
+	replaces presence.Version
+	of       *watchedUser
+	renders  [4]render
 }
 
 // ownerVersion returns the version with which the publisher's owner sent the update.
@@ -99,7 +101,8 @@ type Deliverer struct {
 	relays    relays
 }
 
-// OnNotify handles a state, a release or an alert from an owner on another node.
+// OnNotify handles a message from an owner on another node. The message carries a user's state, or asks endpoints to
+// register with the user again (see Release and Alert).
 func (t *Deliverer) OnNotify(n *messages.Notify) {
 	publisher, err := messages.ToUser(n.Publisher)
 	if err != nil {
@@ -129,7 +132,8 @@ func (t *Deliverer) OnNotify(n *messages.Notify) {
 	}, n.Endpoints)
 }
 
-// FanOut posts a change to the endpoints with the given numbers. A very large fan-out is posted in parts.
+// FanOut posts a change to the endpoints with the given numbers. If there are more than RelaySize, it posts to a few of
+// them at a time.
 func (t *Deliverer) FanOut(c interest.Change, to []uint32) {
 	u := &Update{Publisher: c.Publisher, Version: c.Version, State: c.State, received: c.Received, due: c.Due}
 	u.of = t.watched.onVersion(u.Publisher, u.Version, len(to))
@@ -174,8 +178,8 @@ func (t *Deliverer) Alert(publisher presence.UserID) {
 	}
 }
 
-// post posts a publisher's message to endpoints. An endpoint that has ended is unregistered from the publisher, and one
-// with a full mailbox is flagged for a resync.
+// post posts a publisher's message to endpoints. An endpoint that has ended is unregistered from the publisher. One
+// whose mailbox is full is flagged, so that it asks for all current states again.
 func (t *Deliverer) post(msg any, publisher presence.UserID, to []uint32) {
 	var room [64]*cluster.Mailbox
 	for part := range slices.Chunk(to, len(room)) {
@@ -183,7 +187,7 @@ func (t *Deliverer) post(msg any, publisher presence.UserID, to []uint32) {
 			if e := t.endpoints.get(part[i]); e == nil {
 				t.unregister(publisher, part[i])
 			} else if !e.overflowed.Swap(true) {
-				e.mailbox.PostOwn(endpointTick{}) // makes sure that the endpoint sees the flag
+				e.mailbox.PostOwn(endpointTick{}) // wake the endpoint, so that it sees the overflowed flag
 			}
 		})
 	}
@@ -226,15 +230,18 @@ func (t *numbered) mailboxes(list []*cluster.Mailbox, numbers []uint32) []*clust
 }
 
 const (
-	// RelaySize is the largest fan-out that is posted at once. A larger one is relayed in parts.
+	// RelaySize is the largest number of endpoints to which a change is posted at once. A longer list of endpoints is
+	// split into parts, which are served one after another.
 	RelaySize = 1024
-	// relayPartSize is the minimum number of endpoints per part. The next part starts when the last has been written,
-	// about a millisecond later, so other users' changes wait for only one part at a time.
+	// relayPartSize is the minimum number of endpoints in one part of a large fan-out. A part starts when the previous
+	// one has been written, about a millisecond later, so other users' changes wait for only one part at a time.
 	relayPartSize = 64
-	// relayWithin is the target duration of a relay on a busy node. Parts grow to meet it.
+	// relayWithin is how long a large fan-out should take on a busy node. If its parts have to wait for other work,
+	// they are made larger to finish within this time.
 	relayWithin = time.Second
-	// relayCost is an upper estimate of the time for one delivery. It is subtracted from the time between parts, since
-	// otherwise a relay that exceeds relayWithin by itself would make each part larger than the last.
+	// relayCost is an upper estimate of the time for one delivery. A part's size grows with the time since the previous
+	// part, so the previous part's own cost is subtracted from that time. Otherwise, in a fan-out that needs more than
+	// relayWithin even on an idle node, each part would be larger than the last.
 	relayCost = 40 * time.Microsecond
 )
 
@@ -250,10 +257,10 @@ type relay struct {
 	update   *Update
 	to       []uint32 // the endpoints' numbers; shared, so never modified
 	at, left int
-	lastPart int // the size of the previous part
+	lastPart int // the number of endpoints served in the previous step
 }
 
-// relay starts a very large fan-out, or merges it into the publisher's running one.
+// relay starts a very large fan-out. If one is already running for the same publisher, the two are merged.
 func (t *Deliverer) relay(u *Update, to []uint32) {
 	older, olderTo := t.relays.put(u, to)
 	if older == nil {
@@ -263,8 +270,8 @@ func (t *Deliverer) relay(u *Update, to []uint32) {
 	}
 }
 
-// put adds an update to the publisher's relay. If one was running, put returns the older of the two updates and the
-// endpoints that only the older one was addressed to.
+// put starts a relay for an update. If the publisher already has a running relay, that relay continues with the newer
+// of the two updates. put then returns the older update, and those of its endpoints that the newer one does not cover.
 func (rs *relays) put(u *Update, to []uint32) (*Update, []uint32) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()

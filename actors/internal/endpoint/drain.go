@@ -14,11 +14,11 @@ import (
 const (
 	// MovesPerSecond is the default for Drain.PerSecond.
 	MovesPerSecond = 1000
-	// drainInterval is the shortest time between two waves of moved clients. A late wave is not made up for, so the
-	// rate is an upper bound.
+	// drainInterval is the shortest time between two waves of clients that are told to move. If a wave is late, the
+	// next ones do not catch up, so Drain.PerSecond is an upper bound.
 	drainInterval = 50 * time.Millisecond
-	// reconnectSpread is the largest random delay before a moved client reconnects. It is long enough to blend a few
-	// waves, and short enough that clients miss little.
+	// reconnectSpread is the largest random delay before a moved client reconnects. It is long enough to spread the
+	// reconnects of a few waves evenly, and short enough that clients miss little.
 	reconnectSpread = 4 * drainInterval
 	// arrivalTime is how long a moved client counts as in transit if it does not arrive at another gateway. Too many
 	// clients in transit slow down the following waves.
@@ -100,8 +100,9 @@ func newMoves(d Drain) *drain {
 	return m
 }
 
-// allowed returns the size of the next wave. That is a full wave, unless half a second's worth of clients is still in
-// transit. Then it is just enough to finish before the deadline of ctx.
+// allowed returns how many clients the next wave may move. Normally that is a full wave. If PerSecond/2 or more clients
+// have not reached their new gateway yet, it is just enough to finish before the deadline of ctx, or 0 if there is no
+// deadline.
 func (m *drain) allowed(ctx context.Context) int {
 	if len(m.moving) < max(m.PerSecond/2, 1) {
 		return m.size

@@ -55,14 +55,16 @@ type endpoint struct {
 	client  connection
 	session deviceSession
 	watches endpointWatches
-	mutual  *mutualHiding // nil unless the tenant has mutual hiding
+	mutual  *mutualHiding // nil unless the tenant's policy has turned on mutual hiding
 
 	limits  *trouter.Limits
 	queue   trouter.Queue[*Update]
 	counted counted
-	due     int64     // Update.due of the first update in the next write, for the latency metric; 0 if the write is not measured
-	armed   time.Time // the time for which the timer is set; zero once it has fired
-	timer   wheel.Timer
+	// due is the Update.due time of the first update in the next write to the client. The delivery latency is measured
+	// from it. It is 0 if that write is not measured.
+	due   int64
+	armed time.Time // the time for which the timer is set; zero once it has fired
+	timer wheel.Timer
 }
 
 // Messages that are posted to an endpoint from callbacks and timers.
@@ -228,7 +230,8 @@ func (e *endpoint) onUpdate(u *Update) {
 	}, e.arrival(u), e.limits)
 }
 
-// arrival returns when an update reached this gateway. Using the shared time saves one clock read per watcher.
+// arrival returns when an update reached this gateway. All watchers share the time in the update, which saves one clock
+// read for each of them.
 func (e *endpoint) arrival(u *Update) time.Time {
 	if u.arrived.IsZero() {
 		return e.gw.Now()
@@ -242,8 +245,8 @@ func (e *endpoint) onShed(m dropQueue) {
 	}
 }
 
-// Drained is called when the mailbox is empty. It does the work that a burst of messages needs only once, and requests
-// a call of Flushed if there is output.
+// Drained is called when the mailbox is empty. It does the work that is needed only once after a burst of messages. If
+// there is output for the client, it asks the mailbox to call Flushed.
 func (e *endpoint) Drained() {
 	if e.endIfErased(); e.ended {
 		return
@@ -273,7 +276,8 @@ func (e *endpoint) Flushed() {
 			e.gw.Metrics.Deliveries.Add(float64(len(b.Items)))
 			e.send(b)
 			if e.due != 0 {
-				e.gw.Metrics.Delivered.Observe(float64(max(now.UnixNano()-e.due, 0)) / 1e9) // the two times may come from different nodes' clocks
+				// The two times may come from different nodes' clocks, so the difference can be negative.
+				e.gw.Metrics.Delivered.Observe(float64(max(now.UnixNano()-e.due, 0)) / 1e9)
 				e.due = 0
 			}
 		}
@@ -322,8 +326,9 @@ func (e *endpoint) sendAgain(batches []trouter.Batch[*Update]) {
 	}
 }
 
-// onAck handles an acknowledgement. One posted over HTTP names no session and may belong to the previous one. It
-// therefore never closes the connection, and is recorded so that a resume can be checked against it.
+// onAck handles an acknowledgement. An acknowledgement that was posted over HTTP names no session, and may belong to
+// the previous session. So an invalid one does not close the connection, and a valid one is recorded in postedAck,
+// against which a later attempt to resume is checked.
 func (e *endpoint) onAck(m ack) {
 	if !e.client.isCurrent(m.epoch) {
 		return
@@ -339,7 +344,9 @@ func (e *endpoint) onAck(m ack) {
 	case posted:
 		e.postedAck = max(e.postedAck, m.seq)
 	}
-	received := make([]int64, 0, 128) // collect the times before updating metrics, so that the cache misses overlap
+	// Collect the updates' receive times first and update the metrics afterwards. In a tight loop the CPU can wait for
+	// several cache misses at once.
+	received := make([]int64, 0, 128)
 	for i := range batches {
 		for _, it := range batches[i].Items {
 			received = append(received, it.Value.received)
@@ -353,8 +360,8 @@ func (e *endpoint) onAck(m ack) {
 	}
 }
 
-// caughtUp reports whether the client has acknowledged everything, apart from batches that a lazy client may still hold
-// back.
+// caughtUp reports whether the client has acknowledged everything. A client that acknowledges lazily (several batches
+// at a time) may have a few batches outstanding.
 func (e *endpoint) caughtUp() bool {
 	if e.limits == &e.gw.LazyLimits && e.client.conn != nil {
 		return e.queue.InFlight() < trouter.LazyWindow/2 && e.queue.Bytes() <= waveQueueBytes
@@ -425,7 +432,7 @@ func (e *endpoint) end() {
 	e.watches.end(e.watches.list)
 	e.watches.list, e.queue = nil, trouter.Queue[*Update]{}
 	e.count()
-	e.done() // creates the channel if there is none
+	e.done() // creates doneChan if it does not exist yet
 	close(*e.doneChan.Load())
 	e.mailbox.Stop()
 }

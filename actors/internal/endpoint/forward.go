@@ -18,15 +18,16 @@ import (
 	"rollcall/trouter"
 )
 
-// A load balancer may send an HTTP request for an endpoint to any gateway. That gateway forwards it to
-// the one that holds the endpoint. A write is stamped where it first arrives, and only that gateway may
-// give it a new stamp.
+// A load balancer may send an HTTP request for an endpoint to any gateway, which forwards it to the gateway that holds
+// the endpoint. A write gets its stamp, which orders it among other writes, at the gateway where it first arrives. Only
+// that gateway may give it a new stamp.
 
 // findTimeout bounds the wait for gateways that may hold an endpoint.
 const findTimeout = 2 * time.Second
 
 var (
-	// A retry may reach the older node directly through the load balancer, so the suggested wait is short.
+	// The client's retry may happen to reach the node of the earlier release directly, through the load balancer. So
+	// this error suggests only a short wait.
 	errOlderGateway = messages.ErrOldMember.After(messages.ErrMoved.RetryAfter).With(
 		"the endpoint may be at a node of an earlier release, which takes this request only from the client: send it again")
 	errGatewaySilent = messages.ErrMoved.After(time.Second).With("the node that may hold the endpoint does not answer, send it again")
@@ -265,8 +266,9 @@ func (g *Gateway) onEndpointAck(m *messages.EndpointAck, reply func(proto.Messag
 	return nil
 }
 
-// forwardedWrite returns a write with another gateway's stamp. Only that gateway knows whether the client is still
-// waiting, so only it may stamp the write again.
+// forwardedWrite returns the order.Write for a request that another gateway has forwarded. It keeps that gateway's
+// stamp, the timestamp that orders writes. Only the forwarding gateway knows whether the client is still waiting, so
+// only it may retry with a new stamp.
 func forwardedWrite(m *messages.WriteStamp) order.Write {
 	return order.NewWrite(write.ToStamp(m), time.Time{}, false)
 }

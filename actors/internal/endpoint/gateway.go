@@ -28,7 +28,7 @@ type Config struct {
 	Writes     *write.Stamper
 	Admission  *admission.Control
 	Limits     trouter.Limits
-	LazyLimits trouter.Limits // for clients that acknowledge lazily
+	LazyLimits trouter.Limits // the queue limits for clients that may delay their acknowledgements
 }
 
 // Gateway is this node in its role as the host of endpoints. Its methods are safe for concurrent use. The methods of
@@ -78,7 +78,7 @@ func (g *Gateway) Close() {
 // ReleaseWaiters wakes all callers that wait for an endpoint. Call it once, after the node has stopped its actors.
 func (g *Gateway) ReleaseWaiters() {
 	for _, e := range g.endpoints.all() {
-		e.done() // creates the channel if there is none
+		e.done() // creates doneChan if it does not exist yet
 		close(*e.doneChan.Load())
 	}
 }
@@ -183,7 +183,8 @@ func (g *Gateway) EndpointOf(k EndpointKey) (*Link, error) {
 var errNotConnected = messages.ErrBadID.With("no endpoint of this user has that id, connect it first")
 
 // Evict ends a disconnected endpoint of u if u is at its quota, and reports whether there is room for another. The
-// newest goes first, so a program that keeps restarting replaces itself and not the user's other devices.
+// newest endpoint is ended first, so a program that keeps restarting evicts its own previous endpoint and not the
+// user's other devices.
 func (g *Gateway) Evict(ctx context.Context, u presence.UserID) bool {
 	all := g.endpoints.ofUser(u)
 	if len(all) < g.Policies.Of(u.Tenant).Quotas.Endpoints {

@@ -133,8 +133,8 @@ func firstBeat(number uint32) time.Duration {
 	return AskAfter - time.Duration(shard.SplitMix(uint64(number))%uint64(pongTimeout))
 }
 
-// pings holds a gateway's outstanding pings, oldest first. One shared timer checks them, so a ping that is answered
-// costs its endpoint no extra turn.
+// pings holds a gateway's outstanding pings, oldest first. One shared timer checks them, so an endpoint whose ping is
+// answered need not be woken.
 type pings struct {
 	env   *env.Env
 	timer wheel.Timer
@@ -149,8 +149,10 @@ type ping struct {
 	endpoint *endpoint
 	conn     Conn
 	silence
-	due    time.Time
-	stalls uint32 // the stall count when the ping was sent; after a stall, a missing answer proves nothing
+	due time.Time
+	// stalls is how often this process had been paused when the ping was sent. If it has been paused again since, a
+	// missing answer proves nothing about the client.
+	stalls uint32
 }
 
 // silence reports that a connection has not answered a ping, and when it was last heard.

@@ -14,7 +14,7 @@ import (
 	"rollcall/trouter"
 )
 
-// inspection is a message that runs a read-only function in an endpoint's turn.
+// inspection is a message that makes an endpoint's actor run a read-only function.
 type inspection struct {
 	look func(*endpoint)
 	done chan struct{}
@@ -28,7 +28,7 @@ func (m *inspection) run(e *endpoint) {
 // inspectAtOnce bounds the inspections queued at a time, so that an admin request delays deliveries only briefly.
 const inspectAtOnce = 256
 
-// inspect calls look in a turn of each live endpoint and returns the non-nil results.
+// inspect has the actor of each live endpoint call look, and returns the non-nil results.
 func inspect[T any](ctx context.Context, list []*endpoint, look func(*endpoint) *T) (all []T, err error) {
 	for part := range slices.Chunk(list, inspectAtOnce) {
 		found, asked := make([]*T, len(part)), make([]inspection, len(part))
@@ -232,9 +232,9 @@ func (c *trackedChange) progress(e *endpoint, got presence.Version) Progress {
 	return e.lagging("it has not reached the device's gateway")
 }
 
-// unregistered is like progress for an endpoint that the owner does not list, such as a disconnected one after the user
-// has moved. The viewer's permission is then unknown, and got may be the version of a block or policy, so it proves
-// delivery only if it equals the version of a change.
+// unregistered is like progress for an endpoint that is not registered with the user's owner, such as one that was
+// disconnected while the user moved. It is then unknown what the viewer may see, and got may be the version of a block
+// or policy. So got proves delivery only if it equals the version of the tracked change or the user's current version.
 func (c *trackedChange) unregistered(e *endpoint, got presence.Version) Progress {
 	const why = "it is not registered with the user's node"
 	switch {
@@ -251,10 +251,12 @@ func (c *trackedChange) unregistered(e *endpoint, got presence.Version) Progress
 // queueClockStep is an upper bound on the error of the timestamps in a queue.
 const queueClockStep = 100 * time.Millisecond
 
-// inQueue derives the status from the user's oldest unacknowledged state in the queue. A newer state replaces a pending
-// one there and inherits its age.
+// inQueue returns the status of the tracked change, judging by the user's oldest unacknowledged state in the endpoint's
+// queue. In that queue, a newer state replaces one that is still waiting and inherits its age.
 func (c *trackedChange) inQueue(e *endpoint) Progress {
-	behind := false // set if an older state of the user is unacknowledged, which means that the change is too
+	// behind is set once an unacknowledged state older than the tracked change is found. The tracked change cannot have
+	// been acknowledged either in that case.
+	behind := false
 	for held := range e.queue.All() {
 		switch {
 		case held.Value.of != c.watched:
@@ -277,7 +279,8 @@ func (e *endpoint) unacknowledged(sent int) Progress {
 	case 0:
 		return e.lagging("queued, not sent yet")
 	case 1:
-		if e.caughtUp() { // caught up despite a batch in flight, so the client acknowledges lazily
+		// Only a client that delays its acknowledgements can count as caught up while a batch is unacknowledged.
+		if e.caughtUp() {
 			return e.lagging("sent, not acknowledged: its client may take " + trouter.LazyAckDelay.String())
 		}
 		return e.lagging("sent, not acknowledged")

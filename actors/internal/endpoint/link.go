@@ -95,7 +95,7 @@ type (
 		write order.Write
 		write.Outgoing
 		done  func(*messages.Published, error) // if set, receives the answer in place of the connection
-		waits func() bool                      // reports whether the caller is still waiting for done
+		waits func() bool                      // reports whether the caller still waits for done to be called
 
 		forwarded bool // the publish was stamped and forwarded by another gateway
 	}
@@ -105,7 +105,7 @@ type (
 		write order.Write
 		WatchChange
 		done  func(Answer) // if set, receives the answer in place of the connection
-		waits func() bool  // reports whether the caller is still waiting for done
+		waits func() bool  // reports whether the caller still waits for done to be called
 	}
 	activity struct {
 		epoch uint32
@@ -129,7 +129,8 @@ func (c *connection) isCurrent(epoch uint32) bool {
 	return epoch == 0 || (epoch == c.epoch && c.conn != nil)
 }
 
-// takes reports whether the endpoint accepts a request with this epoch. It accepts none after a sign-out.
+// takes reports whether the endpoint accepts a request from the connection that epoch identifies. It accepts no request
+// after a sign-out.
 func (e *endpoint) takes(epoch uint32) bool { return e.bye == nil && e.client.isCurrent(epoch) }
 
 // stillWaits returns a function that reports whether the client is still waiting for answers on the current connection.
@@ -248,8 +249,8 @@ func (l *Link) Closed() { l.ClosedBecause(ending.Unknown) }
 // names it.
 func (l *Link) ClosedBecause(cause ending.Cause) { l.endpoint.mailbox.PostOwn(detach{l.epoch, cause}) }
 
-// StampedLink is a Link for one write that the front end has already stamped with System.NewWrite. The methods of Link
-// itself stamp a write at the time of the call.
+// StampedLink is a Link for one write whose stamp (its place in the order of writes) the front end has already taken
+// with System.NewWrite. In contrast, the methods of Link stamp a write at the time of the call.
 type StampedLink struct {
 	link  *Link
 	write order.Write

@@ -33,7 +33,7 @@ func (ws *endpointWatches) onWatch(m *watch) {
 	ws.changes.waiting = append(ws.changes.waiting, m)
 }
 
-// listChanges holds the changes that wait for the one in progress.
+// listChanges holds the changes of a watch list that are queued behind the change in progress.
 type listChanges struct{ waiting []*watch }
 
 func (ws *endpointWatches) change(m *watch) {
@@ -89,7 +89,9 @@ func (ws *endpointWatches) onList(m listAnswer) {
 	if m.watch != nil {
 		ws.reply(m.watch, Answer{Watching: len(targets), Refused: ws.names(refused), OfWatch: true})
 	}
-	if m.watch == nil && m.answer.Session && !e.session.alive { // the device published its session through another gateway; renew it from here now
+	// If the owner has a session that this endpoint does not know of, the device published it through another gateway.
+	// This endpoint renews it from now on.
+	if m.watch == nil && m.answer.Session && !e.session.alive {
 		e.session.alive = true
 		e.session.lease(e.gw.Now().Add(env.LeaseTime + PingEvery))
 	}
@@ -99,9 +101,10 @@ func (ws *endpointWatches) onList(m listAnswer) {
 	}
 }
 
-// onListFailed reports a failed change to the client. A failed read is retried for the first seconds of the connection,
-// since an owner with a broken disk fails reads only until other nodes take over its users, and disconnected clients
-// back off for longer each time. After that the client is told to try another gateway.
+// onListFailed handles a failed request for the stored watch list. A failed change is reported to the client. A failed
+// read is retried during the first seconds of the connection, and after that the client is told to try another gateway.
+// Retrying is better than disconnecting at once: an owner with a broken disk fails reads only until other nodes take
+// over its users, while a client waits longer after each disconnect.
 func (ws *endpointWatches) onListFailed(m listAnswer, err error) {
 	e := ws.endpoint
 	now := e.gw.Now()
@@ -185,7 +188,7 @@ func (ws *endpointWatches) renew(now time.Time) {
 }
 
 // requestList calls send once the gateway's ListLimiter has a free slot, and posts the answer to the endpoint. send may
-// run outside the endpoint's turns, so it must read only immutable state.
+// run concurrently with the endpoint's actor, so it must read only immutable state.
 func (ws *endpointWatches) requestList(w *watch, send func(done func(any, error))) {
 	e := ws.endpoint
 	s, session := e.gw, e.resumeToken
@@ -213,7 +216,7 @@ func (ws *endpointWatches) trySend(send func(done func(any, error)), done func(a
 	return true
 }
 
-// InheritTimeout bounds how long a welcome waits for the length of the stored list.
+// InheritTimeout bounds how long the answer to a hello waits for the length of the endpoint's stored watch list.
 const InheritTimeout = 250 * time.Millisecond
 
 // inheritedLength returns the length of the stored list that a new endpoint is about to take over. It returns 0 if the

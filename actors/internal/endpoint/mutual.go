@@ -6,16 +6,18 @@ import (
 	"rollcall/presence"
 )
 
-// mutualHiding is the state of an endpoint whose tenant has, or has had, mutual hiding. Such an endpoint always watches
-// its own user, whose owner reports whether the user is hiding. Meanwhile the client gets PresenceUnknown for all others.
+// mutualHiding is the state of an endpoint whose tenant has, or has had, mutual hiding: a user who hides from others
+// sees nobody either. Such an endpoint always watches its own user, to learn whether that user is hiding. While the
+// user hides, the client gets PresenceUnknown for all other users.
 //
-// A client ignores a state unless its version is higher than the last, and the owners of the others know nothing of all
-// this. The endpoint therefore gives its own versions to hidden states, and to the states that follow them.
+// A client ignores a state unless its version is higher than the last, and the owners of the watched users do not know
+// that this viewer is hiding. The endpoint therefore makes its own versions for the PresenceUnknown states, and for the
+// real states that follow them.
 type mutualHiding struct {
-	known    bool           // the owner has answered; until then the client gets nothing about others
+	known    bool           // the owner has said whether the user hides; until then the client gets no states of others
 	hiding   bool           // the user sees nobody else
-	unlisted bool           // the client itself does not watch its user
-	clock    presence.Clock // the client may have any version up to its last one
+	unlisted bool           // the endpoint's own user is not on the client's watch list
+	clock    presence.Clock // makes the endpoint's own versions; the client may have any version up to clock.Last()
 }
 
 // policyChanged tells an endpoint that its tenant has mutual hiding.
@@ -32,7 +34,8 @@ func (g *Gateway) ApplyPolicies() {
 	})
 }
 
-// followPolicy begins mutual hiding if the tenant has it. It never ends: without the policy, no user is hiding.
+// followPolicy sets up e.mutual if the tenant has mutual hiding. That is never undone, and need not be: if the tenant
+// turns the policy off, no user counts as hiding.
 func (e *endpoint) followPolicy() {
 	if e.mutual != nil || !e.gw.HidesMutually(e.key.User) {
 		return
@@ -47,14 +50,15 @@ func (e *endpoint) followPolicy() {
 	e.reportHiding()
 }
 
-// reportHiding tells a connection that has other ways to show people, such as group watches, whether it may use them.
+// reportHiding tells the connection whether its user may see other people. This matters to connections that show
+// presence without going through the endpoint, as group watches do.
 func (e *endpoint) reportHiding() {
 	if c, ok := e.client.conn.(interface{ SetSeesOthers(bool) }); ok && e.mutual != nil {
 		c.SetSeesOthers(e.mutual.known && !e.mutual.hiding)
 	}
 }
 
-// applyWithOwnUser is apply for an endpoint with mutual hiding.
+// applyWithOwnUser does the work of apply for an endpoint with mutual hiding, which must also watch its own user.
 func (ws *endpointWatches) applyWithOwnUser(targets []presence.UserID, all bool) {
 	e, m := ws.endpoint, ws.endpoint.mutual
 	at, listed := slices.BinarySearchFunc(targets, e.key.User, presence.UserID.Compare)
@@ -64,7 +68,8 @@ func (ws *endpointWatches) applyWithOwnUser(targets []presence.UserID, all bool)
 	ws.setTargets(targets, all)
 	own := e.gw.watched.find(e.key.User)
 	if !m.known {
-		ws.wave = registrationWave{} // the others follow once the owner has answered
+		// Register with the other users only after the owner has said whether this user is hiding.
+		ws.wave = registrationWave{}
 	}
 	if i, _ := ws.find(own); !m.known || listed && m.unlisted {
 		ws.list[i].setVersion(0)
@@ -88,7 +93,8 @@ func (e *endpoint) admit(u *Update, w *watchEntry) *Update {
 	m := e.mutual
 	switch {
 	case u.Publisher == e.key.User:
-		if u.Version >= w.version() && (!m.known || m.hiding != u.State.Hiding) { // it changes without a new version
+		// The Hiding flag can change without a new version, so an equal version counts too.
+		if u.Version >= w.version() && (!m.known || m.hiding != u.State.Hiding) {
 			e.setHiding(u.State.Hiding)
 		}
 		if !m.unlisted {
@@ -111,7 +117,8 @@ func (e *endpoint) admit(u *Update, w *watchEntry) *Update {
 	return own
 }
 
-// setHiding discards what is queued about others, and asks for their states again.
+// setHiding records whether the endpoint's user is hiding. It discards the queued states of all other users, and asks
+// for them again.
 func (e *endpoint) setHiding(hiding bool) {
 	m, ws := e.mutual, &e.watches
 	m.known, m.hiding = true, hiding

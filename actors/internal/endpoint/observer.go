@@ -69,10 +69,12 @@ type observed struct {
 	awaited    bool
 }
 
-// Wake returns a channel that receives a value when Poll should be called before its next regular turn.
+// Wake returns a channel that receives a value when Poll should be called early, without waiting for the next periodic
+// call.
 func (o *Observer) Wake() <-chan struct{} { return o.wake }
 
-// put stores a state in the inbox. A block changes no version, so of two equal versions the later one counts.
+// put stores a state in the inbox. A new block does not change the version, so of two states with equal versions the
+// one that arrives later is kept.
 func (o *Observer) put(u *Update, blocked []uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -136,7 +138,8 @@ func (o *Observer) Add(users []presence.UserID) {
 	}
 }
 
-// Remove stops observing users. If an unregistration is lost, the user's next update reveals it.
+// Remove stops observing users. If the message that cancels a registration is lost, the user's next update makes Poll
+// send it again.
 func (o *Observer) Remove(users []presence.UserID) {
 	for part := range slices.Chunk(users, observerWave) {
 		wanted := map[string][]*messages.Wanted{}
@@ -182,7 +185,8 @@ func (o *Observer) Poll(now time.Time, set func(u presence.UserID, s *presence.S
 		}
 	}
 	if in.lost.Len() > 0 {
-		o.nextWave = now.Add(env.RegisterAgainWithin / 2) // give the other members time to learn of the lost shards
+		// Wait before registering again, so that the other members can learn of the lost shards.
+		o.nextWave = now.Add(env.RegisterAgainWithin / 2)
 		o.requeue(now, func(x *observed) bool { return in.lost.Has(x.of.shard()) })
 	}
 	if o.awaited > 0 && !now.Before(o.nextRetry) {

@@ -28,8 +28,9 @@ const (
 	maxRenewalSpread = 3 * time.Second
 )
 
-// reregistration notifies a gateway's endpoints of lost shards, in rounds. A round visits every watch, and losses come
-// in bursts under overload, so all losses during one round are combined into the next.
+// reregistration tells a gateway's endpoints which shards have lost their registrations. It works in rounds. A round is
+// expensive because it visits every watch, and losses come in bursts under overload. So all losses that are reported
+// during one round are handled together in the next.
 type reregistration struct {
 	env       *env.Env
 	endpoints *endpoints
@@ -120,8 +121,8 @@ func (ws *endpointWatches) onShardsLost(m *shardsLost) {
 }
 
 const (
-	// UrgentTime is how long a gateway remembers an owner's alert, which may arrive before the gateway
-	// learns that it has lost registrations.
+	// UrgentTime is how long a gateway remembers an alert, an owner's notice that a user has changed since its shard
+	// moved. The alert may arrive before the gateway learns that it has lost registrations.
 	UrgentTime = 10 * time.Second
 	// MinRegistrationRate is the number of endpoints per second that register again under any backlog.
 	MinRegistrationRate = 100
@@ -131,7 +132,8 @@ const (
 type registrationTurn struct{}
 
 // registrationPacer lets a gateway's endpoints register again only as fast as the owners can handle. After a node
-// fails, all endpoints need to at once, and publishes would have to wait behind them.
+// fails, all endpoints need to register at the same time, and publishes would otherwise wait behind those
+// registrations.
 type registrationPacer struct {
 	wake    chan struct{}
 	stop    context.CancelFunc
@@ -139,9 +141,9 @@ type registrationPacer struct {
 	owed    atomic.Int64 // the number of endpoints that are still waiting for a registrationTurn
 
 	mu        sync.Mutex
-	waiting   []*endpoint          // the endpoints for the next pass, each at most once
-	lost      lostWatches          // the lost watches of the endpoints in waiting
-	lostEarly lostWatches          // the lost watches of the endpoints in the current pass
+	waiting   []*endpoint          // the endpoints for the next pass of run, each at most once
+	lost      lostWatches          // the lost watches of the endpoints in p.waiting
+	lostEarly lostWatches          // the lost watches of the endpoints that run is serving now
 	changedAt map[uint32]time.Time // the time of each recent alert, by the watched user's number
 }
 
@@ -160,8 +162,9 @@ func (p *registrationPacer) close() {
 	p.running.Wait()
 }
 
-// add records an endpoint's lost watches, given by user number, and queues the endpoint if enqueue is set. It returns
-// the users with a recent alert, with whom the endpoint must register at once.
+// add records an endpoint's lost watches, given as the numbers of the watched users, and queues the endpoint if enqueue
+// is set. It returns the users whose owners have recently reported a change. The endpoint must register with those at
+// once.
 func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []uint32, now time.Time) (urgent []uint32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -184,7 +187,7 @@ func (p *registrationPacer) add(e *endpoint, enqueue bool, lost []uint32, now ti
 	return urgent
 }
 
-// changed records an alert for a user, and returns the endpoints that may have missed the change.
+// changed records an owner's alert that a user has changed. It returns the endpoints that may have missed the change.
 func (p *registrationPacer) changed(u *watchedUser, now time.Time) []uint32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -195,7 +198,8 @@ func (p *registrationPacer) changed(u *watchedUser, now time.Time) []uint32 {
 // busy reports whether any endpoint is waiting to register again.
 func (p *registrationPacer) busy() bool { return p.owed.Load() > 0 }
 
-// take starts a pass and returns the waiting endpoints. The previous pass must be complete.
+// take starts a new pass over the waiting endpoints, and returns them. The endpoints from the previous call must all
+// have been served.
 func (p *registrationPacer) take() (waiting []*endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -204,7 +208,8 @@ func (p *registrationPacer) take() (waiting []*endpoint) {
 	return waiting
 }
 
-// prune drops expired alerts, and the lost watches if no endpoint is waiting.
+// prune drops the alerts that are older than UrgentTime. If no endpoint is waiting, it also drops the record of lost
+// watches.
 func (p *registrationPacer) prune(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -250,8 +255,8 @@ func (ws *endpointWatches) onRegistrationTurn() {
 	}
 }
 
-// numberSet is a bit set of watched users' numbers. A node failure affects a large share of all watches, and reading
-// the watchedUser of each would stall the gateway.
+// numberSet is a bit set of watched users' numbers. After a node failure every watch must be checked, and looking up
+// the watchedUser of each one, instead of testing a bit, would stall the gateway.
 type numberSet []uint64
 
 func (s *numberSet) add(number uint32) {

@@ -13,8 +13,8 @@ import (
 	"rollcall/presence"
 )
 
-// deviceSession holds the session that the client's device has published, and its publishes to the owner that are not
-// yet answered.
+// deviceSession holds the session that the client's device has published, and the device's publishes that the owner has
+// not answered yet.
 type deviceSession struct {
 	endpoint  *endpoint
 	alive     bool              // the device has published a session whose lease must be renewed
@@ -89,9 +89,9 @@ type publishedSession struct {
 	refused  bool
 }
 
-// version returns the change's position in the order of writes, or 0 if o is nil. The endpoint itself must refuse a
-// forwarded publish with a lower version. Otherwise it would repeat that old state to the next owner, and an owner of
-// an earlier release would apply it as the newest.
+// version returns the change's position in the order of writes, or 0 if o is nil. The endpoint must refuse a forwarded
+// publish with a lower version itself, and not leave that to the owner. Otherwise it would remember the outdated state
+// and repeat it to the user's next owner. An owner of an earlier release would apply that state as the newest.
 func (o *publishedSession) version() presence.Version {
 	if o == nil {
 		return 0
@@ -147,9 +147,9 @@ func (d *deviceSession) publish(epoch uint32, id uint64, w order.Write, p device
 	})
 }
 
-// onPublishAnswer passes the owner's answer on to the client. A request without an id is answered only on failure, and
-// an activity report only if the device must publish its session again. The endpoint's own publishes have epoch 0 and
-// are never answered.
+// onPublishAnswer passes the owner's answer on to the client. A request without an id is answered only if it failed. An
+// activity report without an id is answered only if the device must publish its session again. Publishes that the
+// endpoint made itself have epoch 0 and are never answered.
 func (d *deviceSession) onPublishAnswer(m publishAnswer) {
 	e := d.endpoint
 	if e.client.conn == nil || !e.client.isCurrent(m.epoch) {
@@ -234,7 +234,9 @@ const MaxPublishes = 64
 // devicePublish is a publish of the endpoint's own user.
 type devicePublish struct {
 	write.Outgoing
-	session *publishedSession // the session change that it carries, or nil; read only in the endpoint's turns
+	// session is the change of the device's session that this publish makes, or nil. Only the endpoint's actor may read
+	// it.
+	session *publishedSession
 }
 
 // queuedPublish is a publish in the queue, with the callback for its answer.
@@ -252,8 +254,8 @@ func (q *queuedPublish) setsOnlySession() bool {
 	return len(q.Mutations) == 1 && q.Mutations[0].Op == presence.Put && q.session != nil && !q.Again
 }
 
-// replace lets q supersede the queued publish before it, and reports whether it did. That is possible if both only set
-// the device's state and q is newer.
+// replace lets q supersede the publish that is queued before it, and reports whether it did. That is possible if both
+// publishes only set the device's state, and q is the newer one.
 func (q *queuedPublish) replace(earlier *queuedPublish) bool {
 	if !q.setsOnlySession() || !earlier.setsOnlySession() || q.write.Stamp.Compare(earlier.write.Stamp) <= 0 {
 		return false
@@ -325,7 +327,8 @@ type publishDone struct {
 }
 
 // outcome converts the owner's answer to a publishDone. A timeout does not count as a refusal, because the change may
-// have been stored. Neither does the failure of a repeated session, which was stored before.
+// have been stored. Nor does a failure to publish a session again (p.Again), because that session was already stored
+// once.
 func (p *devicePublish) outcome(answer *messages.Published, err error) publishDone {
 	if err == nil {
 		err = answer.GetError().Err()

@@ -24,7 +24,7 @@ type watchedUser struct {
 
 	// The following fields are guarded by the mutex of the user's watchedUserShard.
 	endpointCount int32
-	sent          uint32               // the updates for these endpoints since the last call of EachWatched
+	sent          uint32               // the number of updates for the watching endpoints since EachWatched last ran
 	registrations uint64               // the sum of the registered endpoints' hashed numbers, for the checksum
 	version       presence.Version     // the newest version received
 	snapshot      weak.Pointer[Update] // the latest snapshot, kept for sharing while any endpoint holds it
@@ -66,7 +66,8 @@ func (p *watchedUsers) acquire(id presence.UserID) *watchedUser {
 	defer s.mu.Unlock()
 	x := s.byID[id]
 	if x == nil {
-		id.MRI = strings.Clone(id.MRI) // do not keep alive the buffer of a whole watch list
+		// The MRI may point into the buffer of a whole watch list. Copy it, so that the buffer can be freed.
+		id.MRI = strings.Clone(id.MRI)
 		x = &watchedUser{id: id, hash: id.Hash(), number: s.number()}
 		s.byID[id] = x
 		s.all[x.number/watchedUserShards] = x
@@ -142,9 +143,10 @@ func (p *watchedUsers) onVersion(id presence.UserID, v presence.Version, endpoin
 	return x
 }
 
-// onSnapshot is like onVersion for a state sent to one endpoint, and returns its Update. Watchers that register at
-// about the same time share one Update. That requires an equal state as well as an equal version, because viewers with
-// different permissions see different states. x is the result of an earlier lookup, or nil.
+// onSnapshot is like onVersion for a state that is sent to one endpoint, and returns the Update to post. Watchers that
+// register at about the same time share one Update if they get the same version and the same state. The version alone
+// is not enough, because viewers with different permissions see different states. x is the result of an earlier lookup
+// of id, or nil.
 func (p *watchedUsers) onSnapshot(id presence.UserID, x *watchedUser, v presence.Version, state presence.State) *Update {
 	var s *watchedUserShard
 	if x != nil {

@@ -27,10 +27,11 @@ type watchEntry struct {
 	high, low uint32 // the version, split to avoid padding; high also holds the flag bits
 }
 
-// The flags of a watchEntry use the top bits of its version, which stay zero until the year 4199.
+// The flags of a watchEntry are kept in the top bits of its version. A version is a time, so it leaves those bits zero
+// until the year 4199.
 const (
 	registeredBit = 1 << 31
-	lostBit       = 1 << 30 // the owner may have lost the registration, and the registrationPacer will have it repeated
+	lostBit       = 1 << 30 // the owner may have lost the registration; the registrationPacer will have it sent again
 	watchFlags    = registeredBit | lostBit
 )
 
@@ -54,8 +55,9 @@ func (ws *endpointWatches) find(p *watchedUser) (int, bool) {
 	return i, i < len(ws.list) && ws.list[i].number == p.number && !p.released.Load()
 }
 
-// search returns the index of the first entry whose number is at least the given one. It ends with a linear scan in
-// strides, whose memory reads can overlap, unlike the last steps of a binary search.
+// search returns the index of the first entry whose number is at least the given one. It starts as a binary search and
+// ends with a linear scan, a cache line at a time. The CPU can overlap the memory reads of a scan, but not those of a
+// binary search.
 func (ws *endpointWatches) search(number uint32) int {
 	const stride = 5 // entries in a cache line
 	list, i, end := ws.list, 0, len(ws.list)
@@ -121,7 +123,8 @@ func (ws *endpointWatches) setTargets(targets []presence.UserID, all bool) {
 // seedVersions copies the versions from the client's hello into the watch list, so that states the client already has
 // are not sent again.
 func (ws *endpointWatches) seedVersions() {
-	if ws.endpoint.mutual != nil { // the client's versions may be those of hidden states
+	// Under mutual hiding the client's versions cannot be trusted: an endpoint may have made them up for hidden states.
+	if ws.endpoint.mutual != nil {
 		ws.clientVersions = nil
 	}
 	for i := range ws.list {
@@ -132,8 +135,8 @@ func (ws *endpointWatches) seedVersions() {
 	ws.clientVersions = nil
 }
 
-// end cancels the registrations of removed watches. If a cancellation is lost, the publisher's next update triggers
-// another.
+// end cancels the registrations of removed watches. If a cancellation is lost, the publisher's next update makes the
+// endpoint send it again.
 func (ws *endpointWatches) end(gone []watchEntry) {
 	e := ws.endpoint
 	users := map[string][]*messages.Wanted{} // grouped by the member that gets the message
@@ -154,8 +157,8 @@ func (ws *endpointWatches) end(gone []watchEntry) {
 	}
 }
 
-// onUnwanted cancels the registration behind an update for a user who is no longer watched. If the user has been added
-// again since, the registration is kept.
+// onUnwanted handles an update for a user whom the endpoint no longer watches, by cancelling the registration with that
+// user. If the user has been added to the watch list again since, the registration is kept.
 func (ws *endpointWatches) onUnwanted(publisher presence.UserID) {
 	e := ws.endpoint
 	if _, watches := ws.find(e.gw.watched.find(publisher)); !watches {
@@ -171,8 +174,8 @@ func (ws *endpointWatches) onRegistrationLost(publisher presence.UserID) {
 	}
 }
 
-// An endpoint registers in waves, so that the first states of a long watch list fit through its queue. The next wave
-// starts when the last one is answered and the client keeps up.
+// An endpoint registers with its watched users in waves (batches), so that the first states of a long watch list do not
+// overflow its queue. The next wave starts when the previous one is answered and the client keeps up.
 const (
 	waveSize       = 100
 	waveQueueBytes = 24 << 10        // a wave starts only if the queue holds at most this many bytes
@@ -229,8 +232,8 @@ func (a *registrationWave) remove(p *watchedUser, answered bool) {
 	}
 }
 
-// askNext sends the next wave of registrations if one is due. Unanswered registrations are repeated at the end, because
-// a busy publisher may have dropped them.
+// askNext sends the next wave of registrations if one is due. Once no user is pending, it repeats the registrations
+// that got no answer, because a busy publisher may have dropped them.
 func (ws *endpointWatches) askNext() {
 	e := ws.endpoint
 	a := &ws.wave
@@ -272,7 +275,9 @@ func (ws *endpointWatches) askNext() {
 		}
 		to := e.gw.Node.Towards(p.shard())
 		wave[to] = append(wave[to], p)
-		if ws.list[i].version() == 0 { // otherwise the owner answers only if it has a newer state
+		// Expect an answer only if the endpoint has no state of this user yet. If it has one, the owner answers only
+		// when there is a newer state.
+		if ws.list[i].version() == 0 {
 			a.unanswered++
 		}
 	}
@@ -282,7 +287,8 @@ func (ws *endpointWatches) askNext() {
 			a.unanswered = max(a.unanswered, 1)
 		}
 	}
-	a.pending = append(left, a.pending...) // registrations that could not be sent go to the end
+	// Registrations that could not be sent go to the end of the queue.
+	a.pending = append(left, a.pending...)
 	if len(a.pending) == 0 && a.unanswered == 0 {
 		*a = registrationWave{}
 	}
@@ -330,7 +336,7 @@ func (ws *endpointWatches) registerHere(publishers []*watchedUser) {
 		r.Viewer, r.Gateway, r.Endpoint = e.viewer, e.gw.Node.Name, e.number
 		r.Have, r.Newest = ws.markRegistered(p)
 		if e.gw.Node.Tell(cluster.User(p.id), r) != nil {
-			e.gw.Metrics.Dropped.Inc() // a later wave repeats it
+			e.gw.Metrics.Dropped.Inc() // a later call of askNext repeats the registration
 		}
 	}
 }

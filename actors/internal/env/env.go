@@ -42,8 +42,8 @@ const RegisterAgainWithin = 500 * time.Millisecond
 // ControlTime is the timeout of a request that is addressed to a node and not to an actor.
 const ControlTime = 5 * time.Second
 
-// AfterFirstRelease is the first protocol version after the first release. Nodes of that release store no subscriptions
-// and expect more frequent lease renewals.
+// AfterFirstRelease is the lowest protocol version of a node that is newer than Rollcall's first release. Nodes with a
+// lower version store no subscriptions and expect more frequent lease renewals.
 const AfterFirstRelease = 3
 
 // ForwardProtocol is the first version of the protocol between nodes that forwards
@@ -53,7 +53,7 @@ const ForwardProtocol = 6
 // Env is one node's set of shared services. Its fields do not change once the node has started.
 type Env struct {
 	Node     *cluster.Node
-	Seed     uint64 // identifies this node in the stamps that order writes
+	Seed     uint64 // this node's number in write stamps, which breaks ties between writes with the same time
 	Log      *slog.Logger
 	Wheel    *wheel.Wheel
 	Now      func() time.Time
@@ -81,8 +81,8 @@ func (e *Env) HasMemberBefore(version uint32) bool {
 	})
 }
 
-// RequireSettings returns an error while a member would ignore opt-in, mutual hiding, presence without a device,
-// plans, working hours and keyed calendars.
+// RequireSettings returns an error while the cluster has a member that is too old for the newer settings: opt-in,
+// mutual hiding, presence without a device, plans, working hours and keyed calendars. Such a member would ignore them.
 func (e *Env) RequireSettings() error {
 	if e.HasMemberBefore(cluster.DirectoryProtocol) {
 		return messages.ErrOldMember.With("a node of an earlier release would ignore this setting: upgrade all nodes first")
@@ -90,7 +90,7 @@ func (e *Env) RequireSettings() error {
 	return nil
 }
 
-// RequireSupport returns an error if a mutation sets something that a member would ignore.
+// RequireSupport returns an error if a mutation sets something that a member of an earlier release would ignore.
 func (e *Env) RequireSupport(ms []presence.Mutation) error {
 	for i := range ms {
 		if ms[i].Op != presence.Put || !ms[i].Key.Setting() {
@@ -123,7 +123,8 @@ func Ask[A any](ctx context.Context, e *Env, to cluster.Address, msg any) (A, er
 		if errors.Is(err, cluster.ErrMoved) && try < retries {
 			continue
 		}
-		if err != nil && ctx.Err() != nil { // covers both a deadline and a client that has disconnected
+		// ctx ends at its deadline or when the client disconnects. Both are reported as a timeout.
+		if err != nil && ctx.Err() != nil {
 			return none, messages.ErrTimeout
 		}
 		if err != nil {
@@ -151,8 +152,8 @@ const (
 	StallTime = time.Second
 )
 
-// Stalls counts the times this process was stopped. Count detects a stall itself, so a caller never acts on stale state
-// while waiting for the timer to notice.
+// Stalls counts how often this process was stopped or starved of CPU. A timer looks for such stalls, but Count also
+// checks for itself. So a caller that runs right after a stall, before the timer, does not act on stale state.
 type Stalls struct {
 	timers   *wheel.Wheel
 	begun    time.Time
@@ -161,7 +162,7 @@ type Stalls struct {
 	Total    atomic.Uint32 // the stalls noticed so far; use Count, which also checks for a new one
 }
 
-// Start begins to watch for stalls. onStall is called once for each, before Count reports it.
+// Start begins to watch for stalls. onStall is called once per stall, before Count includes that stall.
 func (s *Stalls) Start(w *wheel.Wheel, now time.Time, onStall func()) {
 	s.timers, s.begun = w, time.Now()
 	s.Detector.Limit, s.Detector.OnPause = StallTime, func() {

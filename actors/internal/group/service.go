@@ -76,7 +76,7 @@ type Service struct {
 // tenant holds the watched groups of one tenant.
 type tenant struct {
 	directory  *directory.Snapshot // the snapshot from which the groups' members were read
-	edition    int                 // increases when directory is replaced
+	edition    int                 // counts how often the directory field has been replaced
 	nextReload int64               // the first tick at which the members may be read again
 	groups     map[string]*group
 }
@@ -211,7 +211,8 @@ func (s *Service) takeRequests() {
 	}
 }
 
-// begin starts a watch. If that fails, it tells the client, and the watch has no group.
+// begin starts a watch. If the group cannot be opened, begin sends the client the error and returns a watch whose group
+// is nil.
 func (s *Service) begin(v *Viewer, r *Request) *watch {
 	w := &watch{viewer: v, request: r}
 	g, err := s.open(v.id.Tenant, r.Group)

@@ -37,10 +37,10 @@ type Frame struct {
 	Err  error // if not nil, the watch has ended and the fields below are not set
 
 	tally.Summary
-	Complete bool // the frame is the first of its request
+	Complete bool // this is the first frame since the watch was started or replaced
 	Offset   int
 	Order    []string // the MRIs in the window; nil if they have not changed
-	Members  [][]byte // the new and changed members, from Conn.EncodeMember
+	Members  [][]byte // the new and changed members, encoded by Conn.EncodeMember
 }
 
 // Conn is a client's connection. Only the Service's goroutine calls its methods, which must not block.

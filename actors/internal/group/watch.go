@@ -18,7 +18,7 @@ const (
 	MaxFrameBytes = 96 << 10
 )
 
-// watch is a running request, with the view that its client has.
+// watch is a running group watch. It remembers what its client was last sent.
 type watch struct {
 	viewer  *Viewer
 	request *Request
@@ -31,7 +31,7 @@ type watch struct {
 	rows       []row
 	sentAt     int64  // the tick of the last frame
 	revision   uint64 // the group's revision when the client's view was last checked for changes
-	edition    int    // the edition of the tenant's directory at that check
+	edition    int    // the tenant's directory edition when the client's view was last checked
 }
 
 // row records what the client was last sent about one member.
@@ -85,8 +85,9 @@ func (s *Service) update(w *watch) {
 	w.started, w.summary, w.rows, w.revision, w.edition = true, f.Summary, rows, g.Revision(), g.tenant.edition
 }
 
-// compare adds the new and changed members of a window to f, and returns the rows that the client will have. If the
-// frame gets full, the window ends before the next new member, and changed members stay as they are.
+// compare adds the new and changed members of a window to f, and returns the rows that the client will have after f.
+// Once the frame is full, the returned rows stop before the next new member, and members that have changed keep their
+// old rows. A later frame sends the rest.
 func (w *watch) compare(window []tally.Member, f *Frame) []row {
 	t, rows, size := w.group.tenant, make([]row, 0, len(window)), 0
 	w.partial = false
@@ -115,7 +116,8 @@ func (w *watch) compare(window []tally.Member, f *Frame) []row {
 	return rows
 }
 
-// find returns the client's row of a member. The search begins at the position where the member is now.
+// find returns the row that the client has for a member. The search begins around the index near, which is the member's
+// position in the current window.
 func (w *watch) find(mri string, near int) (row, bool) {
 	for i := range w.rows {
 		if r := w.rows[(max(near-1, 0)+i)%len(w.rows)]; r.mri == mri {

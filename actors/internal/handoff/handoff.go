@@ -27,7 +27,7 @@ type Request struct{ To chan<- State }
 
 // State is the final state of an actor.
 type State struct {
-	Known   *messages.Adopt // nil if the actor knows no more than the store
+	Known   *messages.Adopt // the state for the new owner; nil if the actor knows no more than the store
 	Release func()          // makes the actor's watchers register again; may be nil
 }
 
@@ -107,7 +107,8 @@ func (h Mover) drain(ctx context.Context, active []*cluster.Mailbox) (map[presen
 	return known, nil
 }
 
-// release makes the watchers register with the new owner, unless it has taken them over.
+// release makes each user's watchers register with the new owner. It skips the users in registered, whose watchers the
+// new owner has taken over.
 func release(known map[presence.UserID]State, registered map[presence.UserID]bool) {
 	for u, f := range known {
 		if f.Release != nil && !registered[u] {
@@ -119,12 +120,14 @@ func release(known map[presence.UserID]State, registered map[presence.UserID]boo
 // errHandoffPanicked fails the handoff of one user after a panic. Replication still moves the stored record.
 var errHandoffPanicked = errors.New("actors: handing a user over has panicked")
 
-// move gives the new owner the final state of a user, and returns the answer to its last part.
+// move sends the final state of a user to the new owner, in one or more messages. It returns the answer to the last
+// message.
 func (h Mover) move(ctx context.Context, u presence.UserID, known *messages.Adopt) (answer *messages.Adopted, err error) {
 	err = errHandoffPanicked
 	defer h.Env.Panics.One("a user who is handed over")
 	for _, p := range split(known) {
-		var failed error // err must stay set in case a later part panics
+		// Use a separate variable, so that err is still errHandoffPanicked if sending a later part panics.
+		var failed error
 		if answer, failed = h.sendPart(ctx, u, p); failed != nil {
 			return nil, failed
 		}
@@ -149,7 +152,7 @@ func split(a *messages.Adopt) []*messages.Adopt {
 	return parts
 }
 
-// sendPart gives the new owner one part and waits until it is stored there.
+// sendPart sends the new owner one message of a user's final state, and waits until it is stored there.
 func (h Mover) sendPart(ctx context.Context, u presence.UserID, part *messages.Adopt) (*messages.Adopted, error) {
 	var adopted *messages.Adopted
 	done := make(chan error, 1)

@@ -25,11 +25,12 @@ type Change struct {
 }
 
 // Observer is the endpoint number of a gateway's own watcher, which counts the members of groups for all viewers of the
-// gateway. It is the highest number, so it is the last of a sorted list.
+// gateway. It is the highest possible number, so it comes last in a sorted list of endpoint numbers.
 const Observer = math.MaxUint32
 
-// ObserverID is the viewer of the Observer's registrations. No token can name it. It has no tenant, so an owner of an
-// earlier release, which would not report blocks, shows it nothing.
+// ObserverID is the viewer named in the Observer's registrations. No token can have this ID. It has no tenant, so an
+// owner of an earlier release shows it nothing. That is intended, because such an owner would not report the user's
+// blocks.
 var ObserverID = presence.UserID{MRI: "observer"}
 
 // CutObserver returns a sorted list of endpoint numbers without the Observer, and reports whether the list had it.

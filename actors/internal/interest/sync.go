@@ -19,9 +19,10 @@ const (
 	maxRechecks  = 20              // enough to last until about the next periodic comparison
 )
 
-// Sync finds registrations that were lost between this gateway and the owners. Every minute, and soon
-// after a membership change, it asks each owner which Sums differ. Registrations may be in flight, so
-// it asks again, and has the endpoints register again only where neither sum has changed in between.
+// Sync finds registrations that were lost between this gateway and the owners. Every minute, and soon after a
+// membership change, it asks each owner in which shards their checksums differ. A difference may only mean that
+// registrations are in flight, so Sync asks a second time. If neither side's checksum of a shard has changed in
+// between, the endpoints register again with that shard's users.
 type Sync struct {
 	env         *env.Env
 	gateway     Gateway
@@ -96,7 +97,8 @@ type recheck struct {
 	timer     wheel.Timer
 }
 
-// Fire compares the checksums again, and resets the shards whose difference is unchanged.
+// Fire compares the checksums again. For shards that still differ in exactly the same way, it has the registrations
+// dropped and repeated.
 func (l *recheck) Fire(*wheel.Timer, time.Time) {
 	d := l.sync
 	d.mu.Lock()
@@ -169,7 +171,9 @@ func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]su
 		if err != nil || !ok {
 			return // the next periodic comparison tries again
 		}
-		if diff.Unsettled || d.gateway.Busy() { // registrations are known to be missing
+		// While shards are moving to the owner or endpoints are waiting to register, the checksums are bound to differ.
+		// Compare them later.
+		if diff.Unsettled || d.gateway.Busy() {
 			d.CompareAfter(RecheckAfter)
 			return
 		}
@@ -186,8 +190,8 @@ func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]su
 	})
 }
 
-// Compare runs at an owner. It answers a gateway's checksums with the shards that differ from known, the owner's
-// checksums for that gateway. known is nil if the gateway has no registrations here.
+// Compare runs at an owner, and answers a gateway's checksums with the shards in which the owner's own differ. known
+// holds the owner's checksums for that gateway, and is nil if the gateway has no registrations here.
 func Compare(e *env.Env, m *messages.InterestDigest, known *Sums) proto.Message {
 	var differ shard.Set
 	set, err := shard.ParseSet(m.Shards)

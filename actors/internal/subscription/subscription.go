@@ -26,7 +26,7 @@ import (
 type HostedSubscription struct {
 	Key   endpoint.EndpointKey
 	ID    string // the subscription's ID
-	Fresh bool   // the subscription was just created, so its Known list is all that the receiver has seen
+	Fresh bool   // just created, so its Known list has all the states that the receiver has seen
 	presence.Element
 }
 
@@ -38,8 +38,9 @@ type SubscriptionHost struct {
 	// Take receives each subscription that this node must serve, at least once and again after every change. It may be
 	// called from any goroutine.
 	Take func(HostedSubscription)
-	// Release stops the calls for a subscription that another node takes over. Once no call is in progress, it passes
-	// done the receiver's last known state of each target, or nil if this node never called it.
+	// Release stops the calls for a subscription that another node takes over. Once no call is in progress, it calls
+	// done with the last state that the receiver knows of each watched user. That list is nil if this node never called
+	// the receiver.
 	Release func(k endpoint.EndpointKey, done func([]presence.Known))
 }
 
@@ -65,7 +66,7 @@ func (s *Service) Host(u presence.UserID, e presence.Element, fresh bool) {
 	to.Take(HostedSubscription{Key: endpoint.EndpointKey{User: u, ID: name}, ID: id, Fresh: fresh, Element: e})
 }
 
-// OnRelease answers the request that another member sends from TakeOver.
+// OnRelease handles another member's request to stop calling a subscription's receiver. TakeOver sends that request.
 func (s *Service) OnRelease(_ string, m *messages.ReleaseSubscription, reply func(proto.Message)) {
 	u, err := messages.ToUser(m.User)
 	to := s.host.Load()

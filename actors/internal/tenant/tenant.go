@@ -73,7 +73,9 @@ func (t *tenant) Receive(ctx actor.Context) {
 		}
 		t.waiting = append(t.waiting, request{m, ctx.Sender()})
 		if len(t.waiting) == 1 {
-			t.env.Stalls.Count() // after a stall, another node may have a newer policy
+			// Count notices if this process has been paused. Another node may have a newer policy then, and WhenSynced
+			// waits for it.
+			t.env.Stalls.Count()
 			t.env.Policies.WhenSynced(func() { t.mailbox.PostOwn(policiesKnown{}) })
 		}
 	case policiesKnown:
@@ -126,7 +128,8 @@ func (t *tenant) accept(m *messages.SetPolicy) (presence.Policy, error) {
 	old := t.env.Policies.Of(t.id).Policy
 	p.Version = presence.Version(m.Write.GetVersion())
 	at, repeated, err := t.writes.Check(m.Write, write.Stored{
-		Stamp:      presence.Stamp{Version: old.Version, Node: m.Write.GetNode()}, // a stored policy has a version but no node number, so use the write's
+		// A stored policy has a version but no node number, so its stamp takes the node number of the incoming write.
+		Stamp:      presence.Stamp{Version: old.Version, Node: m.Write.GetNode()},
 		HoldsWrite: func() bool { return reflect.DeepEqual(p, old) },
 	})
 	if !repeated && len(m.IfMatch) > 0 && !slices.Contains(m.IfMatch, uint64(old.Version)) {
@@ -166,7 +169,7 @@ type Client struct {
 	Env    *env.Env
 	Writes *write.Stamper
 
-	condition sync.Mutex // held by SetPolicyIf while an owner may run an earlier release
+	condition sync.Mutex // serialises SetPolicyIf calls while the cluster has a member of an earlier release
 }
 
 // SetPolicy sends a policy to its tenant's actor and returns it with its new version.

@@ -9,7 +9,8 @@ import (
 	"rollcall/presence"
 )
 
-// maxCalendarKeys bounds a user's keyed calendars plus those that have ended within keepCleared.
+// maxCalendarKeys bounds the calendar keys of a user. It counts live calendars and those that ended less than
+// keepCleared ago.
 const maxCalendarKeys = 64
 
 var (

@@ -50,15 +50,15 @@ func (d *devices) find(endpoint string) *deviceGateway {
 	return nil
 }
 
-// movedOn reports whether a device has a newer connection than the one at gateway, which began at
-// attached (unix ms).
+// movedOn reports whether a device has since connected to a different gateway than the given one. attached is when its
+// connection to the given gateway began, in unix ms.
 func (d *devices) movedOn(endpoint, gateway string, attached int64) bool {
 	h := d.find(endpoint)
 	return h != nil && gateway != "" && h.gateway.name != gateway && attached < h.attachedAt
 }
 
-// outdatedUpkeep reports whether m is an obsolete lease renewal or an obsolete re-send of a session by its endpoint.
-// Such a publish is answered without changing the record.
+// outdatedUpkeep reports whether m is an obsolete message that an endpoint sent only to keep its session alive: a lease
+// renewal, or a repeat of the session. Such a publish is answered without changing the record.
 func (d *devices) outdatedUpkeep(m *write.Message, now time.Time) bool {
 	if !m.Again && !onlyLeases(m) {
 		return false
@@ -133,9 +133,9 @@ func (d *devices) onAttached(m *messages.Subscribe) {
 	}
 }
 
-// onGatewaysLost shortens the leases of devices on dead gateways to the tenant's grace period, in which they can
-// reconnect. If the user's previous owner died too, it does the same for devices whose gateway is unknown; live
-// gateways renew those at once. It reports whether any lease may have changed.
+// onGatewaysLost shortens the leases of devices on dead gateways to the tenant's grace period, in which the devices can
+// reconnect. If the user's previous owner died too, it also shortens the leases of devices whose gateway is unknown. A
+// gateway that is alive renews such a lease at once. The result reports whether any lease may have changed.
 func (d *devices) onGatewaysLost(m *gatewaysLost, now time.Time) (found bool) {
 	until := now.Add(d.record.policy().Grace).UnixMilli()
 	d.connected = slices.DeleteFunc(d.connected, func(h deviceGateway) bool {
@@ -163,8 +163,8 @@ func (d *devices) shortenUnknownLeases(now time.Time, until int64) {
 	}
 }
 
-// endedSession is a session whose lease has expired. If the client returns and repeats that state without an activity
-// time, the owner restores the time from here.
+// endedSession is a session whose lease has expired. If the client returns and publishes the same state without a time
+// of last activity, the owner takes that time from the endedSession.
 type endedSession struct {
 	endpoint string
 	presence.Session
@@ -219,9 +219,9 @@ func (d *devices) remember(k presence.Key, s presence.Session) {
 	*d.ended = append(ended, endedSession{strings.Clone(endpoint), s})
 }
 
-// aliveSessions returns the live sessions whose gateway is still a member, from both the local record and another
-// owner's elements (theirs). An owner that was cut off from a gateway may have ended them by mistake, so
-// restoreSessions checks them after a merge.
+// aliveSessions returns the live sessions whose gateway is still a member. It looks in the local record and in theirs,
+// the elements of another owner. An owner that was cut off from a gateway may have ended such sessions by mistake, so
+// the caller passes the result to restoreSessions after a merge.
 func (d *devices) aliveSessions(theirs []presence.Element, hosts []*messages.Host, now time.Time) (alive []presence.Element) {
 	add := func(e presence.Element, gateway string) {
 		if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Live(now) && d.record.env.IsMember(gateway) {
@@ -276,8 +276,9 @@ func (d *devices) adopt(hosts []*messages.Host, now time.Time) {
 	}
 }
 
-// adoptLeases keeps the old owner's leases for devices whose gateway neither owner knows. Loading
-// the user has given them a whole new lease, although their gateway may have died long ago.
+// adoptLeases shortens leases to the expiry that they had at the old owner, whose elements are in theirs. It applies to
+// devices whose gateway neither owner knows. Loading the user here has given those devices a whole new lease, although
+// their gateway may have died long ago.
 func (d *devices) adoptLeases(theirs []presence.Element, now time.Time) {
 	for _, e := range theirs {
 		s, ok := e.Value.(presence.Session)
@@ -347,9 +348,10 @@ func (d *devices) extendLeases(now time.Time) {
 	}
 }
 
-// renewedElsewhere reports whether a session's renewals may be going to another node. That is so if its gateway is
-// suspected, or if the gateway or the user's owner keeps failing and recovering, since nodes then disagree about the
-// route. For a session stored by another owner, the gateway is taken from the stamp.
+// renewedElsewhere reports whether a session's lease renewals may be going to another node. That is possible if this
+// node suspects the session's gateway of having failed. It is also possible if that gateway or the user's owner keeps
+// failing and recovering, since nodes then disagree about the route. For a session that another owner stored, the
+// gateway is the node named in the session's stamp.
 func (d *devices) renewedElsewhere(session presence.Element) bool {
 	node := d.record.env.Node
 	_, endpoint := session.Key.Split()
@@ -428,8 +430,9 @@ type deviceRate struct {
 // maxRateLimited bounds the per-device limiters of a user. The oldest one is dropped first.
 const maxRateLimited = 32
 
-// admit returns an error if a publish exceeds the tenant's rate limits. Renewals, activity reports and the end of the
-// device's own session are not counted, because timers or the session's start already limit them.
+// admit returns an error if a publish exceeds the tenant's rate limits. Three kinds of publish are not counted: lease
+// renewals and activity reports, which timers already limit, and the end of the device's own session, whose start was
+// counted.
 func (d *devices) admit(ms []presence.Mutation, device string, now time.Time) error {
 	counts := false
 	for i := range ms {

@@ -18,7 +18,7 @@ import (
 	"rollcall/presence"
 )
 
-// renewWatch is the remaining lease below which reading a watch list also renews it.
+// renewWatch decides when reading a stored watch list also renews it: when less than this much of its lease remains.
 const renewWatch = env.WatchLease - env.RenewListEvery
 
 // watchLists reads and changes the stored watch lists and subscriptions of a user. Only the requests in
@@ -40,7 +40,7 @@ type listQueue []listChange
 type listChange struct {
 	endpoint string
 	req      *messages.Subscribe
-	change   any              // a subscription request; set in place of req
+	change   any              // a request about subscriptions; if it is set, req is nil
 	changed  presence.Element // the subscription that is being stored
 	sender   *actor.PID
 	answer   *messages.Subscribed
@@ -290,8 +290,8 @@ func (l *watchLists) onSubscriptionsLoaded(ctx actor.Context, loaded subscriptio
 	l.store(allSubscriptions, changed)
 }
 
-// stamped returns the subscription produced by change, with the write's stamp. If the write has been applied before, it
-// returns the stored element, even if that write ended the subscription.
+// stamped calls change to compute a subscription's new element, and gives it the stamp w. If the same write has been
+// applied before, stamped returns the stored element instead, even if that write ended the subscription.
 func (l *watchLists) stamped(all []presence.Element, key presence.Key, w *messages.WriteStamp, ends bool, change func() (presence.Element, error)) (presence.Element, error) {
 	var stored presence.Element
 	if i := slices.IndexFunc(all, func(e presence.Element) bool { return e.Key == key }); i >= 0 {
@@ -324,8 +324,8 @@ func subscriptionsAfter(live []presence.Element, after string) *messages.Subscri
 	return a
 }
 
-// withoutTargets converts a subscription to its wire form, omitting the targets and known states that only its host
-// needs.
+// withoutTargets converts a subscription to its wire form. It omits the watched users and their last known states,
+// which only the node that calls the receiver needs.
 func withoutTargets(e presence.Element) *messages.Element {
 	if w, ok := e.Value.(presence.Watch); ok {
 		s := *w.Subscription
@@ -344,7 +344,8 @@ func newSubscription(live []presence.Element, m *messages.KeepSubscription) (pre
 	if _, ok := e.Key.SubscriptionID(); err == nil && (!ok || w.Subscription == nil || e.Expires == 0) {
 		err = messages.ErrBadRequest
 	}
-	known := slices.ContainsFunc(live, func(l presence.Element) bool { return l.Key == e.Key }) // a repeated request must not fail on the limit
+	// A repeated request for an existing subscription must not fail because of MaxSubscriptions.
+	known := slices.ContainsFunc(live, func(l presence.Element) bool { return l.Key == e.Key })
 	if err == nil && len(live) >= MaxSubscriptions && !known {
 		err = messages.ErrSubscriptions
 	}
@@ -378,7 +379,7 @@ func renewed(live []presence.Element, m *messages.RenewSubscription) (presence.E
 	return e, e.Check()
 }
 
-// onSubscriptionStored passes the changed subscription to its host and answers the request.
+// onSubscriptionStored passes the changed subscription to the host that calls its receiver, and answers the request.
 func (l *watchLists) onSubscriptionStored(ctx actor.Context, err error) {
 	s := &l.changes[l.changes.of(allSubscriptions)]
 	a := &messages.Subscriptions{}

@@ -16,8 +16,9 @@ import (
 // replicatedCommit carries another node's commit, which replication has already stored on this node.
 type replicatedCommit struct{ commit persistence.Commit }
 
-// onReplicated merges another owner's commit. If the merged state equals the one that owner announced, its version is
-// adopted. Otherwise settle announces a new version.
+// onReplicated merges a commit that another owner of this user has made. If the merged state equals the state that the
+// other owner announced, this node adopts that owner's version. Otherwise it commits and announces the merged state
+// under a new version.
 func (u *user) onReplicated(c persistence.Commit) {
 	r := &u.record
 	now := u.owner.Now()
@@ -56,22 +57,27 @@ func (u *user) follow(c persistence.Commit, now time.Time) {
 		switch {
 		case c.Version <= f.version:
 		case f.state.Visible(c.State):
-			u.commit(&pendingCommit{announceAlways: true}) // the states differ, so announce this node's again with a version above the other owner's
-		default: // same state: take the other owner's version, or two owners with slow commits would raise it in turn forever
+			u.commit(&pendingCommit{announceAlways: true})
+			// The two states differ, so announce this node's state again, with a version above the other owner's.
+		default:
+			// The two states look the same, so take the other owner's version. Otherwise two owners with slow commits
+			// would keep outbidding each other's version forever.
 			f.state, f.version, f.announced = c.State, c.Version, true
 		}
 		return
 	}
 	state, _ := presence.AggregateAfter(&r.Record, now, r.rules(), c.State)
 	if state.Visible(c.State) {
-		return // the states differ; settle announces the merged one
+		// The local record yields a visibly different state than the other owner's, so that owner's version is not
+		// adopted. The caller goes on to commit and announce any change of the local state.
+		return
 	}
 	r.state, r.version = c.State, c.Version
 	u.watchers.announce(cause{})
 }
 
-// refreshed merges a newly read copy into the record in memory. It runs after a stall, in which other nodes may have
-// served the user.
+// refreshed merges a newly read copy into the record in memory. It runs after this process has been paused, because
+// other nodes may have served the user meanwhile.
 func (u *user) refreshed(l persistence.Loaded, now time.Time) {
 	r := &u.record
 	until := u.devices.leaseGrace(now)
@@ -88,8 +94,8 @@ func (u *user) refreshed(l persistence.Loaded, now time.Time) {
 	}
 }
 
-// merge merges an element of another owner and reports whether the store needs it. A longer
-// lease under the same stamp is not stored.
+// merge merges an element from another owner, and reports whether the result must be stored. If only the lease of the
+// same write has become longer, it need not be.
 func (r *record) merge(e presence.Element, now time.Time) bool {
 	r.advance(e.Stamp.Version, now)
 	was, known := r.Get(e.Key)
@@ -126,8 +132,8 @@ type (
 func (b *askOthersTimer) Fire(*wheel.Timer, time.Time) { b.mailbox.PostOwn(askOthers{}) }
 
 // askOthersLater hides the user and schedules another read, because no other replica has answered and this node may be
-// missing blocks. Until a replica answers, or none is a member any more, watchers keep their last state. The user's own
-// devices are still served.
+// missing blocks. Watchers keep their last state until a replica answers or all the other replicas have left the
+// cluster. The user's own devices are still served.
 func (u *user) askOthersLater() {
 	w := &u.watchers
 	w.blocksUnknown = true
@@ -140,7 +146,8 @@ func (u *user) askOthers() {
 	u.owner.load(u.record.id, func(l persistence.Loaded, err error) { u.mailbox.PostOwn(othersAnswered{l, err}) })
 }
 
-// onOthersAnswered handles the result of askOthers. Once all blocks are known, it makes all watchers register again.
+// onOthersAnswered handles the result of reading the user from the other replicas. Once all blocks are known, it makes
+// all watchers register again.
 func (u *user) onOthersAnswered(m othersAnswered) {
 	w := &u.watchers
 	if m.err != nil || m.user.Incomplete {
@@ -192,9 +199,8 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 	u.settle(now)
 }
 
-// adoptState takes over the state that the old owner has announced if nothing newer can have
-// been announced here. It reports whether the merged state must be announced even if it looks
-// the same.
+// adoptState takes over the state that the old owner has announced, provided that this node cannot have announced a
+// newer one. It reports whether the merged state must be announced even if it has not visibly changed.
 func (u *user) adoptState(m *messages.Adopt, now time.Time) (announce bool) {
 	r := &u.record
 	v := presence.Version(m.Version)
@@ -218,8 +224,8 @@ type adoption struct {
 	registrations []*messages.Register
 }
 
-// adopted answers a handoff message. Its watchers are taken over only now, because they may have a newer state than
-// this node had before the merge.
+// adopted answers a handoff message. The watchers that the message lists are taken over only now, after the merge,
+// because they may have a newer state than this node had before.
 func (u *user) adopted(ctx actor.Context, a *adoption, err error) {
 	answer := &messages.Adopted{Registered: err == nil && u.adoptWatchers(a.registrations)}
 	if err != nil {

@@ -17,7 +17,7 @@ type blockList struct {
 
 var noBlocks blockList
 
-// blockList returns the user's blocks. The result is cached until the next recheck.
+// blockList returns the user's blocks. The result is cached until watchers.recheck is next called.
 func (w *watchers) blockList() *blockList {
 	r := w.record
 	elements := r.Kind(presence.KindBlock)
@@ -57,8 +57,9 @@ func (g *gatewayWatchers) observed() bool {
 	return len(g.watchers) > 0 && g.watchers[len(g.watchers)-1].endpoint == interest.Observer
 }
 
-// reportBlocks sends the user's blocks, which may have changed, to the gateway's observer. It sends nothing while an
-// announcement is deferred: the state may be wrong then, and the announcement will include the blocks.
+// reportBlocks sends the user's blocks, which may have changed, to the gateway's observer. It sends nothing while a new
+// owner is holding back an announcement (w.deferred). The state may be wrong during that time, and the announcement
+// will include the blocks.
 func (w *watchers) reportBlocks(g *gatewayWatchers) {
 	if !g.observed() || w.deferred != 0 {
 		return

@@ -45,7 +45,7 @@ type Config struct {
 	Store        Store
 	Local        LocalGateway
 	KeepsHistory bool
-	Strict       func() bool // reports whether a change needs more than one copy to be acknowledged
+	Strict       func() bool // reports whether a change is acknowledged only once several nodes have stored it
 	// HostSubscription passes a stored subscription to the host that calls its receiver.
 	HostSubscription func(u presence.UserID, subscription presence.Element, fresh bool)
 }
@@ -90,8 +90,8 @@ func (o *Owner) Merged(c persistence.Commit) {
 	o.Node.PostActive(cluster.User(c.User), replicatedCommit{c})
 }
 
-// onRegisters distributes one endpoint's batch of registrations, or of cancellations, to the watched users. The
-// endpoint repeats registrations that get no answer.
+// onRegisters passes one endpoint's batch of registrations, or of cancellations, on to the actors of the watched users.
+// The endpoint repeats registrations that get no answer.
 func (o *Owner) onRegisters(_ string, m *messages.Registers, _ func(proto.Message)) {
 	each := make([]messages.Register, len(m.Wanted))
 	var msg any = &messages.Unregister{Gateway: m.Gateway, Endpoint: m.Endpoint}
@@ -179,7 +179,8 @@ const (
 	ownerGraceCheck = 250 * time.Millisecond
 )
 
-// StartGrace starts the grace period of the shards, in which their users' devices and other nodes can report.
+// StartGrace starts the grace period of the shards. It gives devices and other nodes time to report before this owner
+// announces that a user is Offline.
 func (o *Owner) StartGrace(shards shard.Set) { o.grace.until.set(shards, o.Now().Add(OwnerGraceTime)) }
 
 // GraceEnd returns the end of a shard's grace period.
@@ -191,7 +192,7 @@ func (o *Owner) GraceEnd(shard uint16) time.Time {
 	return until
 }
 
-// NoteMoved records that gateways may just have lost their registrations in the shards.
+// NoteMoved records that gateways may just have lost their registrations with the users of the shards.
 func (o *Owner) NoteMoved(shards shard.Set) { o.gateways.movedAt.set(shards, o.Now()) }
 
 // NoteLoginsQueued records that some gateway keeps logins waiting.

@@ -8,8 +8,9 @@ import (
 	"rollcall/presence"
 )
 
-// rules returns the tenant's rules for the user's state. Until this node has the other members' policies, a user who
-// was withheld stays so.
+// rules returns the tenant's rules for the user's state. Until this node has fetched the other members' policies, it
+// may not know that the tenant requires opt-in. So if the user's committed state is PresenceUnknown, rules assumes that
+// it does.
 func (r *record) rules() presence.Rules {
 	rules := r.policy().Rules
 	if r.state.Availability == presence.PresenceUnknown && r.version != 0 && r.env.Policies.Trust(r.id.Tenant) == nil {
@@ -18,12 +19,12 @@ func (r *record) rules() presence.Rules {
 	return rules
 }
 
-// withheld reports whether nobody may see the user. The committed state follows a new policy only after a commit, so it
-// does not suffice.
+// withheld reports whether nobody may see the user, because the tenant requires opt-in and the user has not agreed.
+// Looking at the committed state is not enough, because that reflects a new policy only after the next commit.
 func (r *record) withheld() bool { return r.Withheld(r.rules()) }
 
-// unpublished returns the state of a user who has no version. Under an opt-in policy it is the withheld state, so that
-// the first publish is no visible change.
+// unpublished returns the state of a user who has never published. That is Offline, or PresenceUnknown under an opt-in
+// policy, so that the first publish of a user who has not agreed causes no visible change.
 func (r *record) unpublished() presence.State {
 	if r.policy().Rules.OptIn {
 		return presence.State{}
@@ -31,8 +32,8 @@ func (r *record) unpublished() presence.State {
 	return presence.State{Availability: presence.Offline, Activity: presence.ActOffline}
 }
 
-// followPolicy updates the state of a user without a version. The watchers register again, and get it with the version
-// of the policy.
+// followPolicy updates the state of a user who has never published, after the tenant has turned opt-in on or off. The
+// watchers register again, and get the new state under the policy's version.
 func (u *user) followPolicy() {
 	if r := &u.record; r.version == 0 && r.pending == nil && r.state.Availability != r.unpublished().Availability {
 		r.state = r.unpublished()
@@ -40,8 +41,8 @@ func (u *user) followPolicy() {
 	}
 }
 
-// setHiding tells the user's own endpoints at once whether the user sees nobody else. This needs no new version, which
-// would show other viewers that something has changed.
+// setHiding records whether the user is hiding, and so may see nobody else under mutual hiding. It tells the user's own
+// endpoints at once. It makes no new version, because that would show other viewers that something has changed.
 func (w *watchers) setHiding(hiding bool) {
 	if w.hiding == hiding {
 		return
@@ -57,8 +58,8 @@ func (w *watchers) setHiding(hiding bool) {
 	}
 }
 
-// addTimes adds to the answer of a read since when its status holds and when the user will be free. The start of a
-// status such as Away tells when the user was last active, so it is hidden together with that time.
+// addTimes sets Since and FreeAt in the answer to a read. The start of a status such as Away reveals when the user was
+// last active, so Since is left out if the user or the tenant hides the last-seen time.
 func (r *record) addTimes(a *messages.Presence, now time.Time) {
 	if !r.policy().Rules.Unseen && !r.Has(presence.LastSeenKey) {
 		a.Since = r.state.Since

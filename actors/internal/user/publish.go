@@ -54,13 +54,16 @@ func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 	u.settle(now)
 }
 
-// publish applies a publish to the record and returns the commit that it needs. It returns both a
-// commit and an error for a Clear that requires an element and finds none: that refusal tells the
-// client that the element is gone, so an older write must not bring it back.
+// publish applies a publish to the record and returns the commit that it needs.
+//
+// In one case it returns both a commit and an error: a Clear that fails because its element does not exist. That error
+// tells the client that the element is gone. The commit stores the Clear's stamp, so that an older write cannot bring
+// the element back.
 func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) {
 	r := &u.record
 	if u.devices.movedOn(m.Device, m.Gateway, m.Attached+presence.MaxAhead.Milliseconds()) {
-		return nil, write.ErrNewerConnection // the other connection is newer even allowing for clock skew, so this publish is stale
+		// The device has connected to another gateway since, even allowing for clock skew. So this publish is stale.
+		return nil, write.ErrNewerConnection
 	}
 	ms := r.Resolve(slices.Clone(m.Mutations), now)
 	at, repeated, err := r.publishStamp(m, ms, now)
@@ -100,7 +103,8 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 			stored = e.Stamp
 		}
 		if isBlock(ms[i].Key) {
-			floor = r.clock.Last() // a block's stamp is also the version that the blocked viewer sees, so it must exceed all earlier versions
+			// A block's stamp is also the version that the blocked viewer sees, so it must exceed all earlier versions.
+			floor = r.clock.Last()
 		}
 	}
 	known := m.Known
@@ -155,8 +159,8 @@ func sameContent(a, b presence.Element) bool {
 	return proto.Equal(messages.FromElement(a), messages.FromElement(b))
 }
 
-// writeStampOf returns the stamp of a publish. A gateway of an earlier release sends only the time of
-// arrival, which orders its publishes as well.
+// writeStampOf returns the stamp that orders a publish among other writes. A gateway of an earlier release sends no
+// stamp, so one is derived from the time at which the publish arrived there.
 func writeStampOf(m *write.Message, stored presence.Stamp, seed uint64) *messages.WriteStamp {
 	if m.Write != nil || m.Received <= 0 {
 		return m.Write
@@ -168,8 +172,8 @@ func writeStampOf(m *write.Message, stored presence.Stamp, seed uint64) *message
 	return write.FromStamp(at)
 }
 
-// leaveStamp gives the write's stamp to the elements that a Put or Clear did not change, and appends them to changed.
-// Otherwise an older write that is still in flight could replace them.
+// leaveStamp handles a Put or Clear that changed nothing. It still gives the element the write's stamp, and appends it
+// to changed. Otherwise an older write that is still in flight could replace the element.
 func (r *record) leaveStamp(ms []presence.Mutation, at presence.Stamp, changed []presence.Element) []presence.Element {
 	for i := range ms {
 		m := &ms[i]
@@ -185,8 +189,8 @@ func (r *record) leaveStamp(ms []presence.Mutation, at presence.Stamp, changed [
 	return changed
 }
 
-// receivedAt returns the time at which a publish reached its gateway. If the publish has an ID, that is the time in
-// unix microseconds.
+// receivedAt returns the time at which a publish reached its gateway. An endpoint uses that time, in unix microseconds,
+// as the ID of a publish, so the ID is preferred if there is one.
 func receivedAt(m *write.Message) time.Time {
 	if m.ID != 0 {
 		return time.UnixMicro(int64(m.ID))
@@ -251,8 +255,8 @@ func (r *record) blocks(ms []presence.Mutation) (blocks []presence.Element) {
 	return blocks
 }
 
-// isBlock reports whether k is the key of a block, or of a setting in that form. A keyed calendar has the form too, but
-// is a source like any other: it has no effect on who may see the user.
+// isBlock reports whether k is the key of a block, or of a setting that is stored as a block with a reserved key. Keyed
+// calendars are stored that way too, but isBlock excludes them: they have no effect on who may see the user.
 func isBlock(k presence.Key) bool {
 	kind, _ := k.Split()
 	_, calendar := k.CalendarID()

@@ -35,8 +35,9 @@ type record struct {
 	state           presence.State // the last committed state
 	version         presence.Version
 	clock           presence.Clock
-	// maybeLost is set if the record may be on too few disks, so that even a repeated publish must store it again. That
-	// is the case after an unconfirmed commit, and after a read or merge if a change needs several copies.
+	// maybeLost is set if the record may be on too few disks. Even a publish that changes nothing must then store the
+	// record again. The flag is set after a commit that was not confirmed. If changes must be stored on several nodes,
+	// it is also set after every read or merge.
 	maybeLost      bool
 	listsMaybeLost bool           // like maybeLost, for the user's watch lists
 	pending        *pendingCommit // the commit in progress, or nil
@@ -50,8 +51,8 @@ func (r *record) aggregate(now time.Time) (presence.State, time.Time) {
 	return presence.AggregateAfter(&r.Record, now, r.rules(), r.state)
 }
 
-// catchUp makes a pending time-driven change visible before it is stored. Otherwise the first reader after loading
-// could see, for example, a call that has already ended.
+// catchUp makes a change that was caused by time alone visible while its commit is still in progress. Otherwise the
+// first reader after loading could see, for example, a call that has already ended.
 func (r *record) catchUp() {
 	if f := r.pending; f != nil && f.byTime {
 		r.state, r.version = f.state, f.version
@@ -150,7 +151,9 @@ func (u *user) keepErased() {
 // new grace period.
 func (u *user) endLeases(now time.Time) {
 	r := &u.record
-	if u.devices.ownerDied(now) { // a lease that was loaded, repaired or handed over may be longer than the grace period
+	// After the previous owner's death, a device whose gateway is unknown gets only the grace period. Its lease may be
+	// longer than that if it was loaded from disk or received from another node.
+	if u.devices.ownerDied(now) {
 		u.devices.shortenUnknownLeases(now, u.devices.leaseGrace(now))
 	}
 	u.devices.extendLeases(now)
@@ -179,7 +182,8 @@ func (u *user) endActivity(now time.Time) {
 	}
 }
 
-// announceAbove announces the current state with a version greater than have, which a watcher got from another owner.
+// announceAbove announces the current state with a version greater than have. have is a version that a watcher got from
+// another owner.
 func (u *user) announceAbove(have presence.Version) {
 	r := &u.record
 	u.watchers.deferred = 0
@@ -215,7 +219,7 @@ type waiter struct {
 	received int64
 	span     *tracing.Span
 	stamp    presence.Stamp   // the stamp of the device's session, if the sender is an endpoint
-	refusal  *messages.Status // if set, the publish was refused and only its stamp is being stored
+	refusal  *messages.Status // if set, the publish was refused, and only its stamp is stored to keep older writes out
 }
 
 // cause identifies the publish that led to a change. It is zero for a time-driven change.
@@ -295,12 +299,17 @@ func (u *user) commit(f *pendingCommit) {
 	state.Since = state.Began(r.state, now)
 	f.state, f.version = state, r.version
 	f.announced = f.announceAlways || state.Visible(r.state)
-	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements) // a block must not give an unknown user a first version, which would reveal the block to everybody
+	// A block must not give a first version to a user who has never published, because that would reveal the block to
+	// everybody.
+	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements)
 	// Clearing elements that never existed must not give an unknown user a first version either.
 	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
 	if f.announced || r.version == 0 && !onlyBlocks && !onlyCleared {
-		r.clock.Observe(r.policy().Version)           // the policy that causes this change may have been set in the same millisecond
-		f.version = r.clock.Next(u.owner.Latest(now)) // use cluster time, so that the version is not below a policy's version, which viewers may already have
+		// The new version must exceed the policy's, which may have been set in the same millisecond.
+		r.clock.Observe(r.policy().Version)
+		// Use the cluster's latest time and not the local one. Viewers may already have the version of a policy that
+		// was set on a node whose clock is ahead.
+		f.version = r.clock.Next(u.owner.Latest(now))
 	}
 	r.pending = f
 	u.owner.Store.Commit(persistence.Commit{
@@ -389,7 +398,8 @@ func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.
 	if !u.owner.KeepsHistory || r.policy().History == 0 || id == r.version && (len(changed) == 0 || f.clearsErased) {
 		return nil
 	}
-	if r.withheld() { // record only that the user is no longer shown
+	// For a user who has not opted in, the history records only the moment at which the user stopped being shown.
+	if r.withheld() {
 		if changed = nil; !f.announced {
 			return nil
 		}
@@ -471,8 +481,8 @@ func (u *user) sources(q *messages.ReadSources) *messages.Sources {
 	return m
 }
 
-// listBlocks returns one page of the user's blocks. A node of an older release does not ask for pages, and gets them
-// all.
+// listBlocks returns one page of the user's blocks. A node of an earlier release does not ask for pages, and gets all
+// blocks at once.
 func (r *record) listBlocks(m *messages.ListBlocks) *messages.Blocks {
 	now := r.env.Now()
 	page := limit.Page{Room: cluster.PageBytes}

@@ -28,7 +28,8 @@ import (
 // MaxWaiting bounds the messages queued while a user loads, and also its queued list requests.
 const MaxWaiting = 1000
 
-// user is the actor. It owns the lifecycle and all steps that involve the store or several parts.
+// user is the actor of one user. It owns the lifecycle, and all steps that involve the store or more than one of
+// record, devices, watchers and lists.
 type user struct {
 	owner   *Owner
 	mailbox *cluster.Mailbox
@@ -42,7 +43,7 @@ type user struct {
 	loading  *loading       // nil when loaded
 	timer    wheel.Timer
 	handoff  chan<- handoff.State // receives the final state; nil unless the shard is moving
-	stalls   uint32               // the process's stall count when the user was last read
+	stalls   uint32               // how often this process had been paused when the user was last read
 }
 
 // loading is the state of a read from the store, with the messages that wait for it.
@@ -204,8 +205,8 @@ func (u *user) onRegister(m *messages.Register) {
 	w.send(g, m.Endpoint, version, w.seen(view))
 }
 
-// awaitDevices reports whether an announcement should be delayed because the user may be online unknown to this owner.
-// A new owner waits for a grace period, so that watchers do not see a false Offline.
+// awaitDevices reports whether an announcement should be delayed because the user may be online without this owner
+// knowing it yet. A new owner waits for a grace period, so that watchers do not see a false Offline.
 func (u *user) awaitDevices(now time.Time) bool {
 	return now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (!u.devices.anyAlive(now) || u.record.pending != nil)
 }
@@ -234,7 +235,9 @@ func (u *user) whileLoading(ctx actor.Context) {
 		u.handleList(ctx)
 	case paceTick:
 		u.watchers.onPaceTick()
-	case commitDone: // the commit began before the refresh; at most one is in flight, so MaxWaiting need not apply
+	case commitDone:
+		// The commit began before this read did. At most one commit is in flight, so its result is queued regardless of
+		// MaxWaiting.
 		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
 	case cluster.Idle, *messages.Recheck: // discarded, because loading checks for changes anyway
 	case tick:
@@ -341,8 +344,8 @@ func (u *user) refresh() {
 	}
 }
 
-// awaitsRefresh reports whether a message must wait for a refresh after a stall. Messages that only complete earlier
-// work need not.
+// awaitsRefresh reports whether a message must wait until the user has been read again, if this process has been
+// paused. Messages that only complete earlier work need not wait.
 func awaitsRefresh(msg any) bool {
 	switch msg.(type) {
 	case commitDone, replicatedCommit, listLoaded, listStored, cluster.Idle, *messages.Unregister:
@@ -400,7 +403,8 @@ func (u *user) stopTimers() {
 	}
 }
 
-// reply answers a request of an earlier turn. The current request is answered with ctx.Respond.
+// reply answers a request that arrived before the message now being handled. The current message is answered with
+// ctx.Respond.
 func reply(ctx actor.Context, to *actor.PID, msg any) {
 	if to != nil {
 		ctx.Send(to, msg)

@@ -26,11 +26,13 @@ type watchers struct {
 
 	gateways  []gatewayWatchers
 	announced presence.Version // the newest version that was sent to watchers without being stored
-	deferred  presence.Version // a watcher's version that the owner must exceed in an announcement once its grace period ends; 0 if none
+	// deferred is a version that a watcher got from another owner, or 0. When this owner's grace period ends, it must
+	// announce the state with a higher version.
+	deferred presence.Version
 	// blocksUnknown is set while other replicas may have blocks that this node lacks. Meanwhile only the user's own
 	// endpoints get new states.
 	blocksUnknown bool
-	hiding        bool  // the user sees nobody else; see setHiding
+	hiding        bool  // the user is hiding, and so may see nobody else; see setHiding
 	alertedFor    int64 // the time of the shard move for which alertGateways last ran, in unix ms
 	pace          *pacing
 	blocks        *blockList // the cached blocks that are sent to observers; nil until one needs them
@@ -102,9 +104,9 @@ func (w *watchers) count() (n int) {
 	return n
 }
 
-// register adds a watcher, decides what it may see, and sends it a first state if it has none. If the
-// watcher has some other version, register returns its gateway, its view and the version that it should
-// have. Otherwise g is nil.
+// register adds a watcher and decides what it may see. If the watcher has no state yet, register sends it one. If the
+// watcher has a different version than it should have, the caller must bring it up to date: register then returns the
+// watcher's gateway, its view and the right version. In all other cases g is nil.
 func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view presence.View, version presence.Version) {
 	r := w.record
 	if !r.env.IsMember(m.Gateway) {
@@ -130,10 +132,13 @@ func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view pres
 	have, version := presence.Version(m.Have), w.shownVersion(viewer, view)
 	w.alter(g, g.endpoints, max(g.sent, have, presence.Version(m.Newest)))
 	if have == version && m.Endpoint == interest.Observer && !w.blocksUnknown {
-		have = 0 // an observer always gets an answer, which paces its registrations
+		// Answer an observer even if it is up to date, because it waits for answers before it sends more registrations.
+		have = 0
 	}
 	if have == version && viewer == r.id && r.policy().Rules.Mutual {
-		have = 0 // w.hiding may have changed without a new version
+		// Answer the user's own endpoint even if it is up to date, because w.hiding may have changed without a new
+		// version.
+		have = 0
 	}
 	if have == version || w.blocksUnknown && have != 0 && viewer != r.id {
 		return nil, 0, 0
@@ -217,8 +222,9 @@ func (w *watchers) releaseAll() {
 // maxHandedWatchers bounds the registrations that move with a user, so that they fit into one message.
 const maxHandedWatchers = 2000
 
-// registrations returns the watchers as Register messages for the user's next owner. It returns nil if the endpoints
-// must register themselves, because there are too many or some lack the current state.
+// registrations returns the watchers as Register messages for the user's next owner. It returns nil if there are too
+// many watchers, or if some may lack the current state. The endpoints must then register with the next owner
+// themselves.
 func (w *watchers) registrations() []*messages.Register {
 	count := w.count()
 	if count > maxHandedWatchers || w.blocksUnknown || w.deferred != 0 || w.pace != nil && w.pace.waiting {
@@ -267,7 +273,8 @@ func (w *watchers) decide(v presence.UserID) presence.View {
 	block := w.record.block(v)
 	blocked := block.Value != nil && block.Live(w.record.env.Now()) // test for a value first, since reading the clock is the most expensive step
 	if blocked && w.record.withheld() {
-		return presence.Unknown // what all others see, so that the block does not show
+		// Everybody else sees this user as unknown. Showing the blocked viewer Offline would reveal the block.
+		return presence.Unknown
 	}
 	return presence.Decide(v, w.record.id, w.record.env.Policies.Trust(v.Tenant), w.record.env.Policies.Trust(w.record.id.Tenant), blocked)
 }
@@ -287,9 +294,9 @@ func (w *watchers) seen(v presence.View) presence.State {
 	return w.record.state.Public().Seen(v)
 }
 
-// shownVersion returns the version of the state that a viewer sees. A change of permission counts too, with the version
-// of the block or policy. These versions are stored, so a client never sees one go back, whichever owner answers.
-// Blocks are ignored for an untrusted viewer, who must not learn when they were made.
+// shownVersion returns the version of the state that a viewer sees. A block or policy can change what the viewer sees,
+// so their versions count too. All these versions are stored, so a client never sees one go back, whichever owner
+// answers. If the view is Unknown, blocks are ignored, because that viewer must not learn when they were made.
 func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.Version {
 	p := w.record.env.Policies
 	version := max(1, p.Of(v.Tenant).Version, p.Of(w.record.id.Tenant).Version)
@@ -438,7 +445,7 @@ type pacing struct {
 	timer   wheel.Timer
 	tokens  limit.Bucket
 	waiting bool
-	urgent  bool  // an urgent state has skipped the limit, and no regular announcement has followed it yet
+	urgent  bool  // a call or do-not-disturb was announced without delay, and no regular announcement has followed yet
 	cause   cause // the cause of the oldest delayed change
 	since   int64 // when that change was delayed, in unix ns
 }
@@ -530,10 +537,10 @@ func (p *pacing) Fire(*wheel.Timer, time.Time) { p.mailbox.PostOwn(paceTick{}) }
 // are urgent. A new owner therefore alerts all gateways to a user's first change. They repeat that
 // user's registrations at once, and the others in the background.
 const (
-	// alertTime is how long after a shard has moved its users still cause alerts. At the minimum rate
-	// of registrations, this covers 30,000 endpoints of one gateway.
+	// alertTime is how long after a shard has moved the first change of each of its users is reported to all gateways.
+	// Even at the minimum rate, 30,000 endpoints of one gateway can register again in this time.
 	alertTime = 5 * time.Minute
-	// undeliveredTime is how long before the move the old owner may have stored a change without delivering it.
+	// undeliveredTime is how long before a shard's move its old owner may have stored a change without delivering it.
 	undeliveredTime = 5 * time.Second
 )
 

@@ -24,8 +24,9 @@ import (
 )
 
 const (
-	// wakeMargin is the period after a stall in which arriving requests are still refused. The
-	// kernel reports only the newest data of a socket, and a large request arrives only as it is read.
+	// wakeMargin is how long after a pause of this process arriving requests are still refused. Such a request may be
+	// older than it looks: the kernel reports the arrival time only of a socket's newest data, and the end of a large
+	// request arrives only once its beginning has been read.
 	wakeMargin = 250 * time.Millisecond
 	// BlindWakeMargin replaces wakeMargin on operating systems that do not report when a socket's data arrived.
 	BlindWakeMargin = time.Second
@@ -56,7 +57,9 @@ func (s *Stamper) New(r inbound.Request) (order.Write, error) {
 	now, made := s.ClusterTime(), time.Now()
 	age, known := r.Socket.Age()
 	if age > 0 {
-		age = max(age-time.Since(made), 0) // if the process was paused inside Age, do not date the request before its arrival
+		// Subtract the time that the call of Age took. If the process was paused during that call, the request would
+		// otherwise be dated before its arrival.
+		age = max(age-time.Since(made), 0)
 	}
 	margin := wakeMargin
 	if !known {
@@ -84,7 +87,7 @@ func (s *Stamper) New(r inbound.Request) (order.Write, error) {
 
 // Own stamps a write that originates in this process with the current time.
 func (s *Stamper) Own() order.Write {
-	w, _ := s.New(inbound.Request{}) // only requests from the network are refused
+	w, _ := s.New(inbound.Request{}) // New fails only for requests from the network
 	return w
 }
 
@@ -105,8 +108,8 @@ func (q *versionSequence) unique(v presence.Version) presence.Version {
 	}
 }
 
-// Restamp gives a write a new stamp after its owner has refused the old one. It returns false if the status is final
-// and the write must not be sent again.
+// Restamp gives a write a new stamp, that is, a later place in the order of writes, after its owner has refused the old
+// one. It returns false if the owner's answer is final and the write must not be sent again.
 func (s *Stamper) Restamp(w order.Write, status *messages.Status) (order.Write, bool) {
 	if status.GetRestamp() == 0 {
 		return w, false
@@ -131,7 +134,8 @@ func Send[A Answer](ctx context.Context, s *Stamper, to cluster.Address, request
 	return SendStamped[A](ctx, s, &w, to, request)
 }
 
-// SendStamped is like Send for a write that already has a stamp. It leaves the final stamp in w.
+// SendStamped is like Send for a write that already has a stamp. If it has to retry with a new stamp, it stores that
+// stamp in w.
 func SendStamped[A Answer](ctx context.Context, s *Stamper, w *order.Write, to cluster.Address, request Request) (A, error) {
 	for {
 		a, err := env.Ask[A](ctx, s.Env, to, request(FromStamp(w.Stamp)))
@@ -171,7 +175,7 @@ func (RefusedStamp) Unwrap() error { return errOvertaken }
 // Stored describes the element that a write would replace.
 type Stored struct {
 	Stamp presence.Stamp
-	Floor presence.Version // a further version that the write's version must exceed
+	Floor presence.Version // the write's version must also be higher than this one
 	// HoldsWrite reports whether the element already has the value that the write would give it.
 	HoldsWrite func() bool
 }
@@ -225,8 +229,8 @@ func ToStamp(m *messages.WriteStamp) presence.Stamp {
 	return presence.Stamp{Version: presence.Version(m.GetVersion()), Node: m.GetNode()}
 }
 
-// LocalVersion stamps a write for which this node is both gateway and owner. prepare validates the
-// write and returns the version that it replaces.
+// LocalVersion returns the version for a write that this node both receives and stores. prepare validates the write and
+// returns the version of the value that it replaces.
 func (s *Stamper) LocalVersion(ctx context.Context, prepare func() (presence.Version, error)) (presence.Version, error) {
 	w, err := s.New(inbound.FromContext(ctx))
 	if err != nil {
@@ -237,8 +241,9 @@ func (s *Stamper) LocalVersion(ctx context.Context, prepare func() (presence.Ver
 		return 0, err
 	}
 	stored := Stored{
-		Stamp:      presence.Stamp{Version: old, Node: w.Stamp.Node}, // the version is stored without a node
-		HoldsWrite: func() bool { return false },                     // a local write is never sent twice
+		// The old version was stored without a node number, so use the write's own.
+		Stamp:      presence.Stamp{Version: old, Node: w.Stamp.Node},
+		HoldsWrite: func() bool { return false }, // a local write is never sent twice
 	}
 	for {
 		_, _, err := s.Check(FromStamp(w.Stamp), stored)
@@ -275,7 +280,7 @@ type Origin struct {
 	Ending   ending.Cause   // why the device is absent; zero if it is present or the cause is unknown
 }
 
-// Message builds the *Message for the user's actor with the given stamp. Its method value is a Request.
+// Message builds the *Message for the user's actor with the given stamp. p.Message can be passed as a Request.
 func (p *Outgoing) Message(at *messages.WriteStamp) any {
 	m := &Message{Mutations: make([]presence.Mutation, len(p.Mutations)), Device: p.Device, Received: p.Received.UnixNano(), Origin: p.Origin, Trace: p.Span.ID(), Write: at}
 	for i := range p.Mutations {

@@ -20,7 +20,7 @@ const (
 type Calls[R any] struct {
 	wheel  *wheel.Wheel
 	panics *panics.Log
-	added  atomic.Uint64 // spreads calls over the shards
+	added  atomic.Uint64 // counts the calls, to spread them over the callShards
 	shards [callShards]callShard[R]
 }
 

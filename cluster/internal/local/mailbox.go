@@ -14,8 +14,9 @@ import (
 // maxQueued limits the number of messages that wait in one mailbox.
 const maxQueued = 10_000
 
-// Mailbox implements protoactor's Mailbox on the node's run queues. One turn handles all messages that were queued when
-// it began and then calls TurnHooks.Drained, so that an actor can answer a burst of messages with one action.
+// Mailbox implements protoactor's Mailbox on the node's run queues. Each time the actor is scheduled is called a turn.
+// One turn handles all messages that were queued when it began and then calls TurnHooks.Drained, so that an actor can
+// answer a burst of messages with one action.
 type Mailbox struct {
 	// The fields that Post touches come first, so that they share one cache line.
 	link
@@ -80,7 +81,7 @@ func (m *Mailbox) push(msg any) {
 	m.kick()
 }
 
-// burst returns the list of waiting messages. If the field only holds a message, that is moved into the list first.
+// burst returns the list of waiting messages. If there is a single message in m.only, it is moved into that list first.
 func (m *Mailbox) burst() *burst {
 	if m.user == nil {
 		m.user = bursts.Get().(*burst)
@@ -103,8 +104,9 @@ func (m *Mailbox) waiting() int {
 	return 0
 }
 
-// PostOwn queues a message for this activation only, such as the store's reply or a timer tick. Such messages are few,
-// so the length limit does not apply. If the activation has ended, the message is dropped.
+// PostOwn queues a message that is meant only for the current instance (activation) of the actor, such as the store's
+// reply or a timer tick. Such messages are few, so the length limit does not apply. If that instance has ended, the
+// message is dropped.
 func (m *Mailbox) PostOwn(msg any) {
 	if m.slot != nil {
 		msg = own{msg}
@@ -124,7 +126,7 @@ func isOwn(msg any) bool {
 	return is
 }
 
-// kick schedules a turn unless one is already scheduled or running. m.mu must be held.
+// kick schedules the actor to run, unless it is already scheduled or running. m.mu must be held.
 func (m *Mailbox) kick() {
 	if m.started && !m.running {
 		m.running = true
@@ -164,7 +166,7 @@ func (m *Mailbox) RegisterHandlers(inv actor.MessageInvoker, _ actor.Dispatcher)
 	m.invoker = inv
 }
 
-// Start lets the actor take turns. Until then the mailbox only queues messages.
+// Start lets the actor run. Until then the mailbox only queues messages.
 func (m *Mailbox) Start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -179,8 +181,9 @@ func (m *Mailbox) UserMessageCount() int {
 	return m.waiting()
 }
 
-// Flush schedules one call of TurnHooks.Flushed for when no turns are waiting. It must be called in the actor's turn.
-// The busier the node, the more output the actor collects before that call.
+// Flush asks for one call of TurnHooks.Flushed, to be made when no other actor is waiting to run. Only the actor itself
+// may call Flush, while it is running. The busier the node, the more output the actor collects before Flushed is
+// called.
 func (m *Mailbox) Flush() {
 	if !m.flushing {
 		m.flushing = true
@@ -248,7 +251,8 @@ func (b *burst) release() {
 	bursts.Put(b)
 }
 
-// endTurn ends the turn. If more messages have arrived, it schedules another turn at the back of the run queue.
+// endTurn marks the actor as no longer running. If more messages have arrived, it puts the actor at the back of the run
+// queue again.
 func (m *Mailbox) endTurn() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -287,8 +291,8 @@ func (m *Mailbox) suspend(on bool) {
 	m.suspended = on
 }
 
-// invoke handles one message and reports false if the actor panicked. The activation must then end: its memory can no
-// longer be trusted, though its committed data can.
+// invoke handles one message and reports false if the actor panicked. This instance of the actor must then end: its
+// memory can no longer be trusted, though its committed data can.
 func (m *Mailbox) invoke(msg any) (ok bool) {
 	if o, is := msg.(own); is {
 		msg = o.msg
@@ -396,7 +400,8 @@ func PostAll(boxes []*Mailbox, msg any, refused func(i int)) {
 	}
 }
 
-// offer is like Post, but does not schedule a turn. If wake is true, the caller must add the mailbox to its run queue.
+// offer is like Post, but does not schedule the actor. If wake is true, the caller must add the mailbox to its run
+// queue.
 func (m *Mailbox) offer(msg any) (taken, wake bool) {
 	if m == nil {
 		return false, false
@@ -444,8 +449,9 @@ func (m *Mailbox) closeHeld() []any {
 	return waiting
 }
 
-// CloseIfEmpty ends a virtual actor's activation unless a message is waiting, and reports whether it did. The actor
-// calls it in its own turn once all its state is stored, and must then return. The next message reactivates it.
+// CloseIfEmpty removes a virtual actor from memory unless a message is waiting, and reports whether it did. The actor
+// itself calls it once all its state is stored, and must then return. The next message to its address activates it
+// again.
 func (m *Mailbox) CloseIfEmpty() bool {
 	if !m.closeIfEmpty() {
 		return false
@@ -479,7 +485,8 @@ func (m *Mailbox) Stop() {
 // its last message. The messages in kept, followed by the mailbox's waiting ones, go to the new owner.
 func (m *Mailbox) Leave(kept []any) { m.leaving = &kept }
 
-// leave sends the kept messages, the rest of the current burst and all later messages to the shard's new owner.
+// leave sends the actor's unhandled messages to the shard's new owner: those passed to Leave, the rest of the current
+// burst, and those still in the mailbox. Then it stops the actor.
 func (m *Mailbox) leave(rest []any) {
 	for _, msg := range slices.Concat(*m.leaving, rest, m.close()) {
 		if !isOwn(msg) {

@@ -16,8 +16,8 @@ type link struct {
 
 type runnable interface{ turn() }
 
-// runQueues runs the actors' turns on one goroutine per processor. A turn must not block, because it would delay every
-// other actor on the same queue.
+// runQueues runs the actors on one goroutine per processor. An actor must not block, because it would delay every other
+// actor on the same queue.
 type runQueues struct {
 	queues []runQueue
 	panics *panics.Log
@@ -36,8 +36,9 @@ type runQueue struct {
 	flushed int // flushes in a row since the flush list was last empty
 }
 
-// flushEvery is the number of turns that may run before a waiting flush. Delaying flushes under load lets each of them
-// write more at once, and the limit keeps them from starving.
+// flushEvery bounds how long a busy run queue postpones flushes, in which actors write their buffered output. After
+// this many turns (runs of one actor each), it does one waiting flush. Postponing lets each flush write more at once,
+// and the bound keeps flushes from starving.
 const flushEvery = 16
 
 func startRunQueues(p *panics.Log) *runQueues {
@@ -102,7 +103,8 @@ func (q *runQueue) pop(wait bool) (l *link, over bool) {
 	return l, false
 }
 
-// work is the queue's goroutine. It prefers turns, and runs a flush when no turn is waiting or after flushEvery turns.
+// work is the queue's goroutine. It gives priority to actors that have messages. It runs a flush when no such actor is
+// waiting, or after flushEvery turns.
 func (q *runQueue) work() {
 	for {
 		l, over := q.pop(q.flushes.head == nil)
@@ -169,8 +171,9 @@ func (r *Runtime) Go(f func()) {
 	r.run.pick(r.serial.Add(1)).push(&j.link)
 }
 
-// GoAfterFlushes is like Go, but first lets the queue's pending flushes run, including those that the queued turns
-// request, and lets Go poll the network. Use it to do long work in small pieces.
+// GoAfterFlushes is like Go, but f waits longer. First the work that is now on the run queue is done, and the actors
+// there flush their output. Then the Go runtime polls the network, and only then does f run. Use it to do long work in
+// small pieces.
 func (r *Runtime) GoAfterFlushes(f func()) {
 	m := r.newMailbox(r.serial.Add(1))
 	m.OnFlush(func() { r.polls.push(f) })
@@ -225,8 +228,9 @@ func (q *pollQueue) take() (work []func()) {
 	return work
 }
 
-// awaitPoll blocks until the next network poll, by writing a byte to a pipe and waiting for the poller to notice it. If
-// the pipe cannot be created or polled, it returns at once, and the work merely does not yield to network input.
+// awaitPoll blocks until the Go runtime next polls the network. It writes a byte to a pipe and waits for the poller to
+// notice it. If the pipe cannot be created or polled, awaitPoll returns at once. The only effect is that the queued
+// work then does not yield to network input.
 func (q *pollQueue) awaitPoll() {
 	if q.in == nil {
 		q.in, q.out, _ = os.Pipe() // after an error q.in is nil, so SyscallConn fails below
@@ -236,11 +240,12 @@ func (q *pollQueue) awaitPoll() {
 		return
 	}
 	written := 0
-	_ = pipe.Read(func(uintptr) (done bool) { // an error only means that there was no wait
+	// An error from Read is ignored: it only means that Read did not wait for the poller.
+	_ = pipe.Read(func(uintptr) (done bool) {
 		if written > 0 {
 			return true
 		}
-		written, _ = q.out.Write([]byte{0}) // a failure shows as a count of 0
+		written, _ = q.out.Write([]byte{0}) // after a failure, written is 0
 		return written == 0
 	})
 	_, _ = q.in.Read(make([]byte, written)) // does not block: the byte is already in the pipe

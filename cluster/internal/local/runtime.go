@@ -214,7 +214,7 @@ type directory struct {
 }
 
 // slot is the part of the actor directory that one lock protects. To spawn an actor, the holder of the lock stores the
-// new mailbox in the field next, from where the protoactor Props in the field props take it.
+// new mailbox in s.next and passes s.props to protoactor. The functions in s.props read the mailbox from s.next.
 type slot struct {
 	mu        sync.Mutex
 	mailboxes map[Address]*Mailbox
@@ -240,7 +240,7 @@ func newDirectory(r *Runtime) *directory {
 func (d *directory) slot(number uint16) *slot { return &d.slots[shard.Mix(uint64(number))%slots] }
 
 // Deliver posts msg to a virtual actor, and activates the actor if necessary. It calls Config.Accepts under the slot's
-// lock, so no actor can be activated in a shard that has been released.
+// lock, so no actor can be activated in a shard after Release has listed that shard's actors.
 func (r *Runtime) Deliver(a Address, shard uint16, msg any, handoff bool) error {
 	s := r.dir.slot(shard)
 	s.mu.Lock()
@@ -284,8 +284,9 @@ func (d *directory) activate(s *slot, a Address) (*Mailbox, error) {
 	return m, nil
 }
 
-// replace ends m's activation and starts a new one. That gets the unhandled messages in rest, and then m's waiting
-// ones, except those from PostOwn. The slot stays locked throughout, so that no later message can overtake them.
+// replace ends the actor of mailbox m and starts a new instance of it. The new instance gets the unhandled messages in
+// rest, and then those waiting in m, except the ones from PostOwn. The slot stays locked throughout, so that no later
+// message can overtake them.
 func (d *directory) replace(m *Mailbox, rest []any) {
 	s := m.slot
 	s.mu.Lock()
@@ -313,8 +314,9 @@ func (d *directory) replace(m *Mailbox, rest []any) {
 	}
 }
 
-// Release returns a shard's activations. It first calls stopAccepting under the slot's lock. That function must make
-// Config.Accepts reject the shard, so that the list stays complete.
+// Release returns the mailboxes of a shard's active actors, so that the shard can be handed over. It first calls
+// stopAccepting, which must make Config.Accepts reject the shard. Both happen under the lock that activating an actor
+// needs, so no actor can start afterwards and be missing from the result.
 func (r *Runtime) Release(shard uint16, stopAccepting func()) (active []*Mailbox) {
 	s := r.dir.slot(shard)
 	s.mu.Lock()
@@ -328,7 +330,7 @@ func (r *Runtime) Release(shard uint16, stopAccepting func()) (active []*Mailbox
 	return active
 }
 
-// HasActive reports whether a shard has activations here.
+// HasActive reports whether any actor of a shard is in memory on this node.
 func (r *Runtime) HasActive(shard uint16) bool {
 	s := r.dir.slot(shard)
 	s.mu.Lock()

@@ -115,7 +115,9 @@ func (l *Link) run(ctx context.Context) {
 	if err := l.serve(ctx); ctx.Err() == nil {
 		l.config.Failed(err)
 	}
-	l.mu.Lock() // held during Broken, so that the next connection cannot open before it is reported
+	// Hold the lock while calling Broken, so that the next connection cannot open before the end of this one has been
+	// reported.
+	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stop()
 	l.stop, l.conn = nil, nil
@@ -275,7 +277,7 @@ func (a *Acceptor) Dispatch(conn net.Conn) (net.Conn, error) {
 		return nil, io.EOF
 	}
 	number, to, _ := strings.Cut(string(hello), " ")
-	version, _ := strconv.ParseUint(number, 10, 32) // 0, which is too old, if it is not a number
+	version, _ := strconv.ParseUint(number, 10, 32) // a version that is not a number becomes 0, and is refused as too old
 	refusal := a.Receiver.CheckCaller(Host(conn.RemoteAddr()), to, version)
 	if _, err := conn.Write(appendFrame(nil, []byte(refusal))); err != nil || refusal != "" || !a.start(conn, r) {
 		return nil, io.EOF

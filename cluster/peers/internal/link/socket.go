@@ -53,7 +53,8 @@ func (s *bufferedSocket) drain() {
 	}
 }
 
-// next takes the bytes that wait to be written. Its argument is the size of the last write, which has left the buffer.
+// next takes the bytes that wait to be written. written is the size of the previous write, which next subtracts from
+// s.buffered.
 func (s *bufferedSocket) next(written int) (b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

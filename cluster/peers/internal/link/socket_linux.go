@@ -59,14 +59,14 @@ func (s *socket) tryWrite(b []byte) (n int) {
 
 const (
 	// resendWait is the kernel's minimum retransmission timeout, which it adds to the measured round trip. The default
-	// of 200 ms allows for peers that delay their acknowledgements, and ours do not.
+	// of 200 ms allows for peers that delay their TCP acknowledgements for long, which Rollcall nodes do not.
 	resendWait = 50 * time.Millisecond
 	// acknowledgeWait is how long the kernel may delay a TCP acknowledgement in order to send it along with data.
 	acknowledgeWait = 10 * time.Millisecond
 )
 
-// resendSoon shortens TCP's retransmission delays, because one lost packet holds up all messages to a peer. Kernels
-// before 6.15 support only the first of the options.
+// resendSoon shortens TCP's retransmission delays, because one lost packet holds up all messages to a peer. Of the
+// socket options that it sets, kernels before 6.15 support only TCP_THIN_LINEAR_TIMEOUTS.
 func resendSoon(conn net.Conn) error {
 	c, ok := conn.(syscall.Conn)
 	if !ok {

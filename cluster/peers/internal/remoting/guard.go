@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	addresseeHeader = "rollcall-to"       // the name of the intended process; another may have taken over its address
+	addresseeHeader = "rollcall-to"       // the name of the process that the sender wants to reach, since a new process may have the same address
 	versionHeader   = "rollcall-protocol" // the sender's protocol version
 )
 
@@ -65,7 +65,7 @@ func readHeaders(ctx context.Context) (to string, version uint64) {
 	}
 	version = defaultVersion
 	if numbers := metadata.ValueFromIncomingContext(ctx, versionHeader); len(numbers) > 0 {
-		version, _ = strconv.ParseUint(numbers[0], 10, 32) // 0, which is too old, if it is not a number
+		version, _ = strconv.ParseUint(numbers[0], 10, 32) // a version that is not a number becomes 0, and is refused as too old
 	}
 	return to, version
 }
@@ -119,7 +119,8 @@ func (s *guarded) RecvMsg(into any) error {
 	}
 }
 
-// welcome answers the peer's ConnectRequest. protoactor's own handler would read its block list without a lock.
+// welcome answers the peer's ConnectRequest. The request is not left to protoactor, whose handler reads protoactor's
+// list of blocked members without a lock.
 func (s *guarded) welcome() error {
 	if s.greet {
 		s.drop("message")

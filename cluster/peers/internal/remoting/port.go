@@ -175,8 +175,8 @@ type firstUse struct {
 	used     chan struct{} // closed by the first connection
 }
 
-// ServerHandshake installs gRPC's logger on its first call. That is a safe moment: protoactor has
-// already installed its silent logger, and every other use of the logger follows a handshake.
+// ServerHandshake installs gRPC's global logger on its first call. Doing it here avoids a data race: protoactor has
+// already installed its own silent logger, and gRPC's later uses of the logger all come after a handshake.
 func (f *firstUse) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	f.once.Do(func() {
 		grpclog.SetLoggerV2(&grpcLog{warnings: f.warnings})
@@ -255,7 +255,8 @@ func (p *Port) Close() {
 	p.streams.want(nil)
 	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
 	defer cancel()
-	for quiet := 0; quiet < 5; quiet++ { // wait for five quiet checks in a row, since a writer may just be starting
+	// A writer may be just starting, so wait until five checks in a row find no open stream.
+	for quiet := 0; quiet < 5; quiet++ {
 		if p.Sweep() > 0 {
 			quiet = 0
 		}
@@ -264,8 +265,8 @@ func (p *Port) Close() {
 		}
 	}
 	p.system.EventStream.Unsubscribe(p.events)
-	p.remote.Shutdown(false) // returns after the server's readers
-	// The writers close their connections before their supervisor ends.
+	p.remote.Shutdown(false) // returns once the goroutines that read incoming streams have ended
+	// Stop the writers' supervisor and wait for it. It ends only after the writers have closed their connections.
 	if err := p.system.Root.StopFuture(actor.NewPID(p.Addr(), "EndpointSupervisor")).Wait(); err != nil {
 		p.config.Log.Warn("connections to other nodes did not end in time", "err", err)
 	}
