@@ -25,8 +25,9 @@ const (
 // User returns the user that a name or mail address refers to, or false if the directory has no match. The user may be
 // deactivated.
 //
-// If ids are derived from names, text also names a user without any directory. That user is preferred if they have an
-// entry. If the names are mail addresses, the directory never selects another person and only corrects the letter case.
+// If the tenant derives user ids from names, an id can be derived from text itself. That user is preferred if they have
+// a directory entry. If the ids are derived from mail addresses, the directory never selects a different person, and
+// only corrects the letter case.
 func User(s *directory.Snapshot, text string, naming Naming) (presence.UserID, bool) {
 	if !s.Enabled() {
 		return presence.UserID{}, false

@@ -22,7 +22,8 @@ import (
 	"rollcall/internal/agent/statefile"
 )
 
-// Interval is the time between readings for which the agent's cost is stated. A lock or sleep is reported at once.
+// Interval is the usual time between two readings of the sensors. The agent's documented cost assumes this value. A
+// lock or sleep is reported at once, without waiting for the next reading.
 const Interval = 5 * time.Second
 
 // Config configures an agent. All fields but Microphone are required.
@@ -39,8 +40,8 @@ type agent struct {
 	desktop rules.Desktop
 	session *session      // nil while nobody is signed in
 	wake    chan struct{} // receives a value when the connection's state changes
-	status  Status        // as last logged
-	saved   bool          // the status file holds status
+	status  Status        // the status that was last logged
+	saved   bool          // the status field has been written to the status file
 }
 
 // Run runs the agent until ctx is done, the person logs out of the desktop, or [Folder.Stop] is called. The device then
@@ -53,7 +54,8 @@ func Run(ctx context.Context, c Config) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _, _ = os.Remove(c.Folder.statusPath()), lock.Unlock() }() // the lock ends with the process anyway
+	// Errors are ignored, because the lock is released anyway when the process ends.
+	defer func() { _, _ = os.Remove(c.Folder.statusPath()), lock.Unlock() }()
 	a := &agent{Config: c, wake: make(chan struct{}, 1)}
 	a.sensors = sense.Open(sense.Options{Interval: c.Interval, Microphone: c.Microphone})
 	defer a.sensors.Close()
@@ -130,7 +132,8 @@ func (a *agent) setStatus(ctx context.Context, s Status) {
 	case s.Connection == SignInNeeded && before.Connection != SignInNeeded:
 		text := "This computer no longer sets your presence. To sign in again, run: " + s.LoginCommand()
 		a.Log.Error(text, "reason", s.Problem)
-		if s.Server != "" { // after a logout the person knows
+		// Server is empty after the person has signed out on purpose, which needs no notification.
+		if s.Server != "" {
 			a.sensors.Notify(ctx, text)
 		}
 	case s.Connection == SignInNeeded:

@@ -38,7 +38,7 @@ func DefaultFolder() (Folder, error) {
 	case "darwin":
 		return Folder(filepath.Join(home, "Library", "Application Support", "Rollcall", "agent")), nil
 	}
-	machine, _ := os.ReadFile("/etc/machine-id") // computers without an id share a name
+	machine, _ := os.ReadFile("/etc/machine-id") // if there is no machine id, the folder is named after the hash of empty input
 	hash := sha256.Sum256(machine)
 	state := cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(home, ".local", "state"))
 	return Folder(filepath.Join(state, "rollcall", fmt.Sprintf("agent-%x", hash[:4]))), nil
@@ -64,7 +64,8 @@ func (f Folder) claim(ctx context.Context) (*flock.Flock, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	_, _ = os.Remove(f.stopPath()), os.Remove(f.statusPath()) // they exist only if the last agent was killed
+	// Remove the stop request and the status file, which are left over if the last agent was killed.
+	_, _ = os.Remove(f.stopPath()), os.Remove(f.statusPath())
 	return lock, nil
 }
 

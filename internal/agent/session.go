@@ -24,15 +24,15 @@ const (
 	retryAfterRefusal = 60 // a refused person may be activated again, or a node's settings may be mended
 )
 
-// session keeps one account connected. The SDK's client reconnects by itself after most faults, and the session
-// replaces it after the others.
+// session keeps one account connected. The SDK's client reconnects by itself after most faults. When the client gives
+// up, the session replaces it with a new one.
 type session struct {
 	account  account.Account
 	tokens   *account.Tokens
 	config   client.Config
 	interval time.Duration
 
-	client   *client.Client // nil until retryAt
+	client   *client.Client // nil after a client has given up, until it is replaced at retryAt
 	retryAt  time.Time
 	refusals int   // clients in a row whose token a node has refused
 	failure  error // why the last client gave up; nil once the next has connected
@@ -89,8 +89,8 @@ func (s *session) retire(now time.Time, why error) {
 	}
 }
 
-// refused reports whether the nodes refuse the account. A refresh token gets a second chance, because only the tokens
-// that it has yielded so far may have been revoked.
+// refused reports whether the nodes refuse the account. An account with a refresh token must be refused twice in a row,
+// because a revocation may cover only the tokens issued so far, and a fresh one may work.
 func (s *session) refused() bool { return s.refusals > 1 || s.refusals == 1 && s.account.Grant == nil }
 
 // send sends the requests of a step. It returns false if the node may not have the device's state afterwards.
@@ -107,13 +107,14 @@ func (s *session) send(ctx context.Context, step rules.Step) bool {
 	if step.Sleep {
 		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 		defer cancel()
-		_ = s.client.Sleep(ctx) // without the announcement, the node notices the silence
+		_ = s.client.Sleep(ctx) // if this fails, the node still notices that the device has fallen silent
 	}
 	return s.rejected == nil
 }
 
-// publish does not wait while the client is disconnected. The client then keeps the newest state and sends it first
-// after reconnecting, so watchers never get a state from before the interruption.
+// publish publishes the device's state. If the client is disconnected, publish does not wait for an answer. The client
+// then keeps the newest state and sends it first after reconnecting, so watchers never get a state from before the
+// interruption.
 func (s *session) publish(ctx context.Context, d client.Device) error {
 	timeout := answerTimeout
 	if s.client.State().Status != client.Connected {
@@ -151,6 +152,6 @@ func (s *session) close() {
 	if s.client != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 		defer cancel()
-		_ = s.client.SignOut(ctx) // otherwise the device goes offline after the grace period
+		_ = s.client.SignOut(ctx) // if this fails, the device goes offline after the grace period
 	}
 }

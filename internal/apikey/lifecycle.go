@@ -28,7 +28,8 @@ const (
 	keptFactor = 10
 )
 
-// secretRandom is the number of random characters after the id. They have 160 bits, so a fast hash is enough.
+// secretRandom is the number of random characters that follow the id in a key's secret. They hold 160 bits, too many to
+// guess, so a fast hash is enough to store the secret.
 const secretRandom = 32
 
 // Spec describes a key to create.
@@ -178,8 +179,8 @@ func (k *Keys) Revoke(ctx context.Context, key *messages.APIKey) error {
 	return k.spread(ctx, Revoke(key, k.cfg.Now()))
 }
 
-// RevokePersonal revokes each valid personal key for which ended returns true, and returns their number. It neither
-// waits for the disk nor pushes the change, because every node calls it for the same reason.
+// RevokePersonal revokes each valid personal key for which ended returns true, and returns how many it revoked. It
+// neither waits for the disk nor sends the change to other nodes, because every node makes the same call itself.
 func (k *Keys) RevokePersonal(ended func(*messages.APIKey) bool) int {
 	now := k.cfg.Now()
 	var revoked []*messages.APIKey

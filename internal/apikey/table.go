@@ -101,8 +101,8 @@ func split(keys []*messages.APIKey) (parts [partitions][]*messages.APIKey) {
 	return parts
 }
 
-// hash returns a key's checksum. It omits the time of last use, whose frequent changes would each make nodes fetch a
-// whole table.
+// hash returns a key's checksum. It omits the time of last use. That time changes often, and each change of a checksum
+// can make other nodes fetch a whole table.
 func hash(key *messages.APIKey) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(key.Id)) // never fails
@@ -110,7 +110,8 @@ func hash(key *messages.APIKey) uint64 {
 	return shard.SplitMix(h.Sum64() + uint64(key.Revoked))
 }
 
-// Sums returns the checksums of the tables for the answer to a comparison, or nil if there are no keys.
+// Sums returns the checksums of the tables, which other members compare with their own. It returns nil if there are no
+// keys.
 func (k *Keys) Sums() []uint64 {
 	var sums []uint64
 	for i, t := range k.tables {
@@ -188,12 +189,13 @@ func (k *Keys) keep(keys []*messages.APIKey, done func(error)) {
 	}
 }
 
-// spread changes keys, which must fit into one message, on all nodes. It waits as [replicated.Sync.Spread] does.
+// spread stores the given keys on all nodes. They must fit into one message. It waits as [replicated.Sync.Spread] does.
 func (k *Keys) spread(ctx context.Context, keys ...*messages.APIKey) error {
 	return k.sync.Spread(ctx, cluster.DirectoryProtocol, &messages.APIKeys{Keys: keys}, func() error { return k.Put(ctx, keys...) })
 }
 
-// afterAll returns a function whose nth call calls done, with the first error of all calls.
+// afterAll returns a function that must be called n times. The last of these calls passes done the first error that any
+// of them got, or nil.
 func afterAll(n int, done func(error)) func(error) {
 	var mu sync.Mutex
 	var first error

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// useResolution is the age at which a key's recorded use is replaced by a newer one. Until then a request costs no
-	// write.
+	// useResolution is how old a key's recorded time of last use must be before it is updated. Until then, using the
+	// key causes no write.
 	useResolution = time.Hour
 	// recordEvery is the shortest time between two batches of recorded uses.
 	recordEvery = 5 * time.Second

@@ -102,7 +102,8 @@ const (
 )
 
 const (
-	// minInterval is the shortest time between two batches. It gives a batch time to cause work.
+	// minInterval is the shortest time between two batches. It gives the work of one batch time to reach the queues
+	// before their delay is measured.
 	minInterval = 10 * time.Millisecond
 	// idleTime is the age at which a measurement is discarded.
 	idleTime = 2 * time.Second
@@ -117,9 +118,10 @@ type measurement struct {
 	wanted   bool          // callers wanted a larger batch
 }
 
-// nextWindow returns the window after a measurement. The window shrinks in proportion to the excess delay, by half at
-// most. It grows only if work has finished, because short queues prove nothing while admitted work is stuck elsewhere.
-// It also grows only on demand, so that a quiet period does not allow a burst later.
+// nextWindow returns the new window, the limit on admitted but unfinished callers, after a measurement. If the delay is
+// above the target, the window shrinks in proportion to the excess, by half at most. It grows only if work has
+// finished, because short queues prove nothing while admitted work is stuck elsewhere. It also grows only if callers
+// wanted more, so that a quiet period does not allow a burst later.
 func nextWindow(window int, target time.Duration, m measurement) int {
 	switch {
 	case m.delay > target:

@@ -26,8 +26,8 @@ func extraOf(p *directory.Person) (e extra) {
 	return e
 }
 
-// Entry returns the caller's directory entry. If none is stored, it builds one from the claims of the token raw, which
-// must be the token that id was verified from.
+// Entry returns the caller's directory entry. If none is stored, it builds one from the claims in raw, which must be
+// the token from which id was verified.
 func Entry(s *directory.Snapshot, id *auth.Identity, raw string) (p directory.Person, stored bool) {
 	if p, ok := s.Person(id.User); ok {
 		return p, true
@@ -83,7 +83,9 @@ func changedEntries(s *directory.Snapshot, list []signIn) (changed []directory.P
 		}
 		p := in.applyTo(old, func(name string) bool { return userNameTaken(s, changed, in.user, name) })
 		switch same := reflect.DeepEqual(p, old); {
-		case same && (known || !anyListed(s)): // a token without names is stored only so that it can be reported as unmatched
+		case same && (known || !anyListed(s)):
+			// The token adds no data. An unknown user is still stored once people have been imported, but only so that
+			// the user can be reported as unmatched.
 		case at >= 0:
 			changed[at] = p
 		default:
@@ -123,7 +125,8 @@ func (in *signIn) applyTo(old directory.Person, taken func(userName string) bool
 	return p
 }
 
-// userNameTaken reports whether another entry from claims has the user name. A directory refuses such a pair.
+// userNameTaken reports whether an entry that was made from another user's claims already has the user name. A
+// directory refuses two such entries with the same name.
 func userNameTaken(s *directory.Snapshot, changed []directory.Person, u presence.UserID, name string) bool {
 	other := func(p directory.Person) bool { return p.User != u && !p.Source.Listed() }
 	return slices.ContainsFunc(s.Find(directory.FieldUserName, name), other) ||

@@ -39,8 +39,9 @@ type Config struct {
 	Erased    func(context.Context, presence.UserID) (presence.Version, error) // the user's latest erasure, or 0
 	Log       *slog.Logger
 	Now       func() time.Time
-	// DemoApp is the application of development mode's tokens. They are recorded only once a source has listed people, so
-	// that a development node stores no more than a program has sent to it.
+	// DemoApp is the application named in development mode's tokens. Sign-ins with such tokens are recorded only once
+	// people have been imported into the directory, so that a development node stores no more than a program has sent
+	// to it.
 	DemoApp string
 }
 
@@ -76,7 +77,8 @@ func New(c Config) *Recorder {
 		if e.Before.Enabled() != e.After.Enabled() || anyListed(e.Before) != anyListed(e.After) {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			clear(r.seen) // forget the recorded tokens, because storing their claims now has a different result
+			// Storing a token's claims now has a different result than before, so let every token be recorded again.
+			clear(r.seen)
 		}
 	})
 	return r
@@ -211,7 +213,7 @@ func (r *Recorder) update(ctx context.Context, t presence.TenantID, change func(
 }
 
 // sortByErasure splits sign-ins into those whose token is newer than any erasure of its user, those whose token is
-// older, and those whose user's node did not answer. err is the reason for the last of these.
+// older, and those whose user's node did not answer. err says why a node did not answer.
 func (r *Recorder) sortByErasure(ctx context.Context, list []signIn) (newer, older, unknown []signIn, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 
 const maxStrangers = 100
 
-// Report lists the people who have signed in but are in no listed source.
+// Report lists the people who have signed in but were not imported from CSV, SCIM or LDAP.
 type Report struct {
 	Total  int        `json:"total"`
 	People []Stranger `json:"people"` // the first 100 by name
@@ -27,7 +27,8 @@ type Stranger struct {
 	Why            string `json:"why,omitempty"` // what the two have in common: mail, userName or name
 }
 
-// Unmatched returns the report for a directory. It is empty while the directory has no listed source.
+// Unmatched returns the report for a directory. The report is empty until people have been imported from CSV, SCIM or
+// LDAP.
 func Unmatched(s *directory.Snapshot) Report {
 	report := Report{People: []Stranger{}}
 	if !anyListed(s) {
@@ -45,7 +46,8 @@ func Unmatched(s *directory.Snapshot) Report {
 	return report
 }
 
-// probably returns the listed entry that resembles p, and the field in which it does. why is empty if there is none.
+// probably returns the imported entry that resembles p, and the field that the two have in common. why is empty if
+// there is no such entry.
 func probably(s *directory.Snapshot, p *directory.Person, mail string) (meant directory.Person, why string) {
 	for _, clue := range []struct {
 		why   string

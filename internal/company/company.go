@@ -41,7 +41,7 @@ type Company struct {
 	asked    chan struct{} // wakes Run
 }
 
-// New returns a Company that has not been asked for yet.
+// New returns a Company. It does nothing until the page requests it.
 func New(f *front.Front) *Company {
 	return &Company{front: f, warnings: ratelog.New(f.Log, f.Now), asked: make(chan struct{}, 1)}
 }

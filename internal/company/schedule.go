@@ -8,7 +8,7 @@ import (
 )
 
 // An employee's time is divided into slots of equal length, each with one occupation. The schedule depends only on the
-// employee and the time, so nodes that simulate at once publish the same.
+// employee and the time, so several nodes that simulate at once publish the same presence.
 
 const (
 	shortestSlot = time.Minute

@@ -30,7 +30,7 @@ type Env struct {
 	Log     *slog.Logger
 	Metrics prometheus.Registerer // new for each run; adds the label "connector"
 	Status  *Status
-	Panics  *panics.Log // its method All ends the run, and the connector is started again
+	Panics  *panics.Log // Panics.All ends the run after a panic, and the connector is then started again
 
 	// People returns a channel that receives the active people of a group, and then each changed list. The group is given
 	// by name or id; "" means everybody. A list is always complete, and must not be modified. Failed reads are retried

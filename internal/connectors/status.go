@@ -197,8 +197,9 @@ func (s *Status) groups() [][]client.ConnectorProblem {
 	})
 }
 
-// fold lists the problems within the limit of a report. A group becomes one row if it is an outage or does not fit, and
-// the last row stands for all groups that find no room at all.
+// fold turns groups of problems into at most as many rows as a report may have. A group is combined into one row if it
+// amounts to an outage, or if its problems do not fit one by one. When only one row is left, all remaining groups are
+// combined into it.
 func (s *Status) fold(groups [][]client.ConnectorProblem) (rows []client.ConnectorProblem) {
 	for i, group := range groups {
 		room := messages.MaxConnectorProblems - len(rows) - 1

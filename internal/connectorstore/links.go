@@ -31,7 +31,8 @@ const (
 const (
 	// removalLifetime is how long a removal is remembered, so that a node that was away brings no link back.
 	removalLifetime = 365 * 24 * time.Hour
-	// responseBytes is the size at which a response to a connector takes no further part of the links.
+	// responseBytes is the size at which a response to a connector is full. The remaining links are left for a later
+	// request.
 	responseBytes = 4 << 20
 )
 
@@ -54,8 +55,8 @@ func (r *row) ownLink() messages.OwnLinkJSON {
 	return own
 }
 
-// ownerPrefix returns the beginning of the keys of a user's links, and their table. It has only a hash of the user,
-// because a key outlasts the user's erasure.
+// ownerPrefix returns the prefix of the keys of a user's links, and the number of their table. The prefix contains a
+// hash instead of the user's id, because a key remains after the user is erased.
 func ownerPrefix(u presence.UserID) (prefix []byte, table int) {
 	sum := sha256.Sum256([]byte(u.MRI))
 	owner := sum[:ownerEnd-tenantEnd]
@@ -186,19 +187,22 @@ type partKey struct {
 	table  int
 }
 
-// cachedPart is the tag of a tenant's links in one table, with the versions of what it was computed from. It holds no
-// link, so that a removed one does not stay in memory.
+// cachedPart caches the tag, a hash of a tenant's links in one table. sum and people identify the table's content and
+// the directory from which the tag was computed. The links themselves are not cached, so that a removed one does not
+// stay in memory.
 type cachedPart struct {
 	sum    uint64
 	people weak.Pointer[directory.Snapshot]
 	tag    string // empty if the part has no links
 }
 
-// LinkParts returns a tenant's links for a connector, without those of deactivated people. A part has no links if its
-// tag is among known, or if the earlier parts fill the response. While nothing changes, the cost does not depend on the
-// number of links.
+// LinkParts returns a tenant's links for a connector, except those of deactivated people. The links are split into
+// parts, one per table, and each part has a tag that changes with its content. A part is returned without its links if
+// its tag is in known, or if the earlier parts have filled the response. While nothing changes, the cost does not
+// depend on the number of links.
 func (s *Store) LinkParts(tenant presence.TenantID, people *directory.Snapshot, known []string) ([]messages.LinkPartJSON, error) {
-	if !s.sync.Ready() { // a connector would take the missing links for removed ones
+	// Do not answer with an incomplete list, because a connector would treat the missing links as removed.
+	if !s.sync.Ready() {
 		return nil, messages.ErrOverloaded.With("the node has not yet fetched the calendar links from the other nodes")
 	}
 	parts, room := []messages.LinkPartJSON{}, responseBytes

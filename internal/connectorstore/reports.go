@@ -18,7 +18,7 @@ import (
 const (
 	MaxReportBytes   = 512 << 10
 	MaxProcesses     = 200  // pairs of connector and process in one tenant that have reported within problemsLifetime
-	MaxKeptProcesses = 5000 // the same within reportLifetime
+	MaxKeptProcesses = 5000 // such pairs that have reported within reportLifetime
 	maxLabel         = 100  // bytes in the name of a process or type, in a tag, and in the id of a link
 )
 
@@ -47,8 +47,9 @@ func (r *row) connectorName() string {
 	return name
 }
 
-// Report records a process's report about a connector, on all nodes. The users in the problems must be MRIs. Report
-// returns true if the report has left out its problems and the cluster lacks them.
+// Report records a process's report about a connector, on all nodes. The users in the problems must be MRIs.
+// needProblems is true if the report omits its list of problems and the cluster does not have that list, so the process
+// must send it.
 func (s *Store) Report(ctx context.Context, tenant presence.TenantID, name string, r messages.ConnectorReportJSON) (needProblems bool, err error) {
 	if err := checkReport(name, &r); err != nil {
 		return false, err

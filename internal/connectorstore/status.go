@@ -26,7 +26,7 @@ type Status struct {
 	Name      string                          `json:"name"`
 	Type      string                          `json:"type"`
 	State     string                          `json:"state"`          // ok if any process works
-	Since     time.Time                       `json:"since,omitzero"` // when another state than ok began
+	Since     time.Time                       `json:"since,omitzero"` // when the state began; zero if the state is ok
 	Failure   string                          `json:"failure,omitempty"`
 	People    int                             `json:"people"`
 	Processes []Process                       `json:"processes"`
@@ -37,7 +37,7 @@ type Status struct {
 type Process struct {
 	Name       string    `json:"name"`
 	State      string    `json:"state"`
-	Since      time.Time `json:"since,omitzero"` // when another state than ok began
+	Since      time.Time `json:"since,omitzero"` // when the state began; zero if the state is ok
 	Failure    string    `json:"failure,omitempty"`
 	LastReport time.Time `json:"lastReport"`
 }
@@ -128,8 +128,9 @@ func (s *Store) problemLists(c *connector) (lists []witness) {
 	return lists
 }
 
-// problemsOf returns a user's problems or, if the MRI is empty, those of several people. It leaves out a problem that a
-// settled process does not have, because that process keeps the source current. It also leaves out removed links.
+// problemsOf returns a user's problems. If the MRI is empty, it returns the problems that concern several people at
+// once. A problem is left out if some process that has run for settleTime does not report it, because that process
+// keeps the user's presence current. Problems of removed links are left out too.
 func (s *Store) problemsOf(u presence.UserID, lists []witness) (problems []messages.ConnectorProblemJSON) {
 	for _, w := range lists {
 		for _, p := range w.byUser[u.MRI] {
@@ -155,7 +156,8 @@ func (s *Store) problemsOf(u presence.UserID, lists []witness) (problems []messa
 	return problems
 }
 
-// deciding returns the process whose state is the connector's. Of several that fail, it is the last one to have failed.
+// deciding returns the process whose state is shown as the state of the whole connector. That is a working process if
+// there is one. If all running processes fail, it is the one whose failure began last.
 func (c *connector) deciding() Process {
 	var p Process
 	for i, r := range c.witnesses() {

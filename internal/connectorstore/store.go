@@ -28,7 +28,7 @@ import (
 	"rollcall/shard"
 )
 
-// A row's key is its kind, the tenant, and a rest that depends on the kind.
+// A row's key consists of a byte for its kind, the tenant, and a rest whose format depends on the kind.
 const (
 	kindLink     = 'l' // the rest is the hash of the owner and the link's id
 	kindReport   = 'c' // the rest is the connector's name, a slash and the process
@@ -38,7 +38,8 @@ const (
 	ownerEnd  = tenantEnd + 8
 )
 
-// The numbers of the tables. A change copies a replicated table, so the links are spread over several by their owner.
+// The numbers of the tables. Every change of a replicated table copies the whole table, so the links are spread over
+// several tables, by owner.
 const (
 	linkTables    = 32
 	reportsTable  = linkTables
@@ -84,7 +85,8 @@ func decodeRow(stored *messages.Row) (*row, error) {
 	default:
 		return nil, fmt.Errorf("the row %q is neither a link nor a report", key)
 	}
-	if len(stored.Value) > 0 && json.Unmarshal(stored.Value, value) != nil { // the error might quote a link
+	// Do not return the decoder's error, which might quote a secret link.
+	if len(stored.Value) > 0 && json.Unmarshal(stored.Value, value) != nil {
 		return nil, fmt.Errorf("the row %q has an invalid value", stored.Key)
 	}
 	return r, nil
@@ -179,7 +181,8 @@ func (s *Store) commit(r *row, done func(error)) {
 	}
 }
 
-// Sums returns the checksums of the tables for the answer to a comparison, or nil if there are no rows.
+// Sums returns the checksums of the tables, which other members compare with their own. It returns nil if there are no
+// rows.
 func (s *Store) Sums() (sums []uint64) {
 	for i, t := range s.tables {
 		if sum := t.Sum(); sum != 0 {

@@ -81,7 +81,8 @@ func Load(s *replicated.Sync, node *cluster.Node, disk *persistence.Store, now f
 	})
 	cluster.Handle(node, func(_ string, m *messages.CookieKeys, reply func(proto.Message)) {
 		page, _ := parsePage(m)
-		k.table.Receive(page.Rows, func(error) { reply(&messages.CookieKeys{}) }) // the table retries a failed write
+		// A write error is ignored, because the table retries the write itself.
+		k.table.Receive(page.Rows, func(error) { reply(&messages.CookieKeys{}) })
 	})
 	return k, nil
 }
@@ -91,7 +92,8 @@ func read(disk *persistence.Store) (stored []*messages.CookieKey, err error) {
 		return nil, nil
 	}
 	err = disk.Rows([]byte{rowPrefix}, func(row *messages.Row) error {
-		if len(row.Key) == 1+idSize && len(row.Value) == secretSize { // a damaged key is fetched from another member
+		// Skip a damaged key. It will be fetched again from another member.
+		if len(row.Key) == 1+idSize && len(row.Value) == secretSize {
 			stored = append(stored, &messages.CookieKey{Id: binary.BigEndian.Uint64(row.Key[1:]), Secret: slices.Clone(row.Value)})
 		}
 		return nil

@@ -46,12 +46,12 @@ type fetch struct {
 	service *Service
 	tenant  *tenant
 	member  string
-	covered map[uint32]uint64   // by bucket, the member's checksum at the time when this node had all of its rows
+	covered map[uint32]uint64   // by bucket: the member's checksum when this node last had all the member's rows of that bucket
 	fetched map[uint32][]uint64 // by bucket, the hashes of the rows fetched so far
 	rows    []*messages.Row     // fetched and not merged yet
 }
 
-// differing returns the buckets in which the member may have further rows.
+// differing returns the buckets (hash ranges of rows) in which the member may have rows that this node lacks.
 func (f *fetch) differing() (numbers []uint32, err error) {
 	s, t := f.service, f.tenant
 	theirs, err := ask[*messages.DirectoryBuckets](s, f.member, &messages.ListDirectoryBuckets{Tenant: t.id[:]})

@@ -75,8 +75,8 @@ type rootsAnswer struct {
 	err    error
 }
 
-// compare fetches missing rows from every member, and reports whether that succeeded. It then deletes orphaned rows
-// (see sweep) in the tenants whose checksums match on all members.
+// compare fetches missing rows from every member, and reports whether that succeeded. Then, in each tenant whose
+// checksum matches on all members, it deletes the rows that concurrent writes have left behind (see sweep).
 func (s *Service) compare() (complete bool) {
 	defer s.cfg.Panics.One("comparing the directories")
 	others, _ := s.members()
@@ -126,7 +126,8 @@ func (s *Service) compareWith(a rootsAnswer, agreeing map[*tenant]int) (failed e
 }
 
 // sweep deletes the rows that concurrent writes have left behind, such as a membership of an erased person. All nodes
-// derive the same deletions, each just newer than its row, so that a later write of that row still wins.
+// derive the same deletions. Each deletion is only just newer than the row that it deletes, so that a later write of
+// that row still wins.
 func (s *Service) sweep(t *tenant) error {
 	if err := t.writing.lock(s.ctx); err != nil {
 		return err
@@ -135,7 +136,9 @@ func (s *Service) sweep(t *tenant) error {
 	var deletions []*messages.Row
 	for _, orphans := range t.snapshot.Orphans() {
 		cause, err := s.cfg.Store.Row(rowKey(t.id, &orphans.Cause))
-		for i := 0; err == nil && cause != nil && i < len(orphans.Deletions); i++ { // skip if the row that caused the orphans has not arrived yet
+		// cause is the row that made these rows obsolete, such as the deletion of their person. If it has not reached
+		// this node yet, delete nothing.
+		for i := 0; err == nil && cause != nil && i < len(orphans.Deletions); i++ {
 			var row *messages.Row
 			if row, err = s.cfg.Store.Row(rowKey(t.id, &orphans.Deletions[i])); len(row.GetValue()) > 0 {
 				deletions = append(deletions, &messages.Row{Key: row.Key, Version: row.Version, Origin: row.Origin + 1})

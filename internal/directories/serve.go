@@ -49,7 +49,8 @@ func (s *Service) handle(from string, msg proto.Message, reply func(proto.Messag
 func (s *Service) serve(from string, msg proto.Message) (proto.Message, error) {
 	if theirs, ok := msg.(*messages.DirectoryRoots); ok {
 		own := s.roots()
-		if len(own.Roots) == 0 && len(theirs.Roots) > 0 { // a node without rows starts no comparison unless it is woken
+		// A node that has no rows does not compare periodically. Start a comparison, now that another member has some.
+		if len(own.Roots) == 0 && len(theirs.Roots) > 0 {
 			s.Wake()
 		}
 		return own, nil

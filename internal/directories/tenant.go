@@ -105,9 +105,10 @@ type tenant struct {
 	visible atomic.Pointer[directory.Snapshot]
 	root    atomic.Uint64 // the tenant's checksum: the total of its buckets' checksums; 0 if there are no rows
 
-	// written counts this node's changes, and confirmed is the last of them that is known to be on enough disks.
+	// written is the number of the last change made at this node. confirmed is the number of the last one that is known
+	// to be on enough disks.
 	written, confirmed atomic.Uint64
-	unswept            atomic.Bool // rows of other nodes have arrived since the last sweep
+	unswept            atomic.Bool // rows of other nodes have arrived since obsolete rows were last deleted (see sweep)
 
 	fetching mutex // allows one catch-up at a time
 

@@ -17,7 +17,7 @@ const (
 	// catchUpTimeout limits the time that a member may take to fetch and store a large change.
 	catchUpTimeout = 3 * time.Minute
 	// minGrace is the minimum time that a change waits for the remaining members once enough nodes have stored it. If
-	// storing took longer than this, the wait is as long as the storing.
+	// those nodes took longer than minGrace, the remaining members get that longer time.
 	minGrace = time.Second
 )
 
@@ -148,8 +148,9 @@ func (s *Service) rowsOf(t *tenant, p *directory.Plan) (rows []*messages.Row, er
 	return rows, nil
 }
 
-// spread sends a change to all members and waits for them. For a large change, it instead asks them to fetch the rows
-// they lack. It does the same for a change that wrote nothing, which may be the retry of an unconfirmed one.
+// spread sends a change to all members and waits for them. If the change is large, it instead asks the members to fetch
+// the rows they lack. It also asks them to fetch if the change wrote nothing, because that may be the retry of a change
+// that was never confirmed.
 func (s *Service) spread(ctx context.Context, t *tenant, c committed) error {
 	if len(c.rows) == 0 && t.confirmed.Load() >= c.number {
 		return nil
@@ -162,7 +163,9 @@ func (s *Service) spread(ctx context.Context, t *tenant, c committed) error {
 		return err
 	}
 	if len(push.Rows) > 0 {
-		t.confirmed.CompareAndSwap(c.number-1, c.number) // advance by one only: this push does not confirm earlier changes
+		// This push carried only its own rows, so it confirms no earlier change. Advance only if the previous change is
+		// confirmed already.
+		t.confirmed.CompareAndSwap(c.number-1, c.number)
 	} else if old := t.confirmed.Load(); old < c.number {
 		t.confirmed.CompareAndSwap(old, c.number)
 	}

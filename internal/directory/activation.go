@@ -7,15 +7,15 @@ import (
 	"rollcall/presence"
 )
 
-// lockOut writes the entry that keeps a user signed out after their own entry has gone. It has only the user id, and no
-// listed source owns it.
+// lockOut writes an inactive placeholder entry, which keeps a user from signing in after their real entry is gone. The
+// placeholder has only the user id, and does not belong to CSV, SCIM or LDAP.
 func (p *planner) lockOut(id presence.UserID) {
 	p.write(Record{mri: id.MRI, kind: kindClaimed, Value: encodePerson(&Person{User: id, Source: Claims, Inactive: true})})
 }
 
-// WasInactive reports whether an entry that p would replace is inactive: that of p's user, or the one with p's source id.
-// A source that does not say whether p is active must set p.Inactive to the result, because only an explicit "active"
-// ends a deactivation.
+// WasInactive reports whether p would replace an inactive entry, either one with the same user or one with the same
+// source id. A source that does not say whether p is active must set p.Inactive to the result, because only an explicit
+// "active" ends a deactivation.
 func (s *Snapshot) WasInactive(p *Person) bool {
 	if s.counts.Inactive == 0 {
 		return false

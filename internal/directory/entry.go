@@ -10,7 +10,8 @@ import (
 	"rollcall/presence"
 )
 
-// The parts of an entry's data. Those that sorting reads come first, so that they share a cache line.
+// The indexes of the strings that are packed into entry.data. Those needed for sorting come first, so that they share a
+// cache line.
 const (
 	partWords = iota
 	partMRI

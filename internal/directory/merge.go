@@ -10,8 +10,8 @@ import (
 // Builder derives a snapshot from another one, which it does not change.
 type Builder struct {
 	next  Snapshot
-	teams map[guid]*team // the teams that have changed; their trees belong to the builder
-	old   user           // the user to whom the last record belonged, as stored in next
+	teams map[guid]*team // the groups that have changed, with member trees that the builder may modify
+	old   user           // the user that the last record was about, before the records were applied
 	user  user           // the same user with the records applied
 }
 
@@ -118,7 +118,7 @@ func (b *Builder) storeUser() {
 	u.groups = slices.Clone(u.groups) // drops the spare capacity
 	switch {
 	case is != nil:
-		u.mri = is.mri() // shares the entry's memory
+		u.mri = is.mri() // use the entry's copy of the MRI, to save memory
 		b.next.users.Set(*u)
 	case len(u.groups) > 0 || u.photo != 0:
 		u.mri = strings.Clone(u.mri)
@@ -151,7 +151,7 @@ func (b *Builder) replaceEntry(was, is *entry) {
 	reindex(s.keys, was, is)
 }
 
-// team returns a team that the builder may change.
+// team returns a group with its members, in a copy that the builder may change.
 func (b *Builder) team(id guid) *team {
 	if t := b.teams[id]; t != nil {
 		return t

@@ -10,13 +10,16 @@ import (
 // Whatever equals the stored state is not written.
 type Change struct {
 	DeletePeople []presence.UserID // people to delete, with their memberships and photos; unknown ones are ignored
-	// Leavers are deleted like DeletePeople, but stay signed out: an inactive entry with only the user id remains. A source
-	// that drops a person must use this list.
+	// Leavers are deleted like DeletePeople, but cannot sign in afterwards: an inactive entry with only the user id
+	// remains. A source that no longer lists a person must put the person here.
 	Leavers      []presence.UserID
 	DeleteGroups []string // groups to delete, with their memberships; unknown ones are ignored
-	// People adds or replaces whole entries. An entry from token claims is ignored if the user has one from a listed
-	// source. If another user's entry has the same Source and SourceID, that entry is moved to the new user, with its
-	// memberships and its photo. If the new entry is inactive, the former user stays signed out, like a leaver.
+	// People adds or replaces whole entries. An entry from token claims is ignored if the user has one from CSV, SCIM
+	// or LDAP.
+	//
+	// If another user's entry has the same Source and SourceID, that entry is moved to the new user, with its
+	// memberships and its photo. If the new entry is inactive, the former user is kept from signing in, as with
+	// Leavers.
 	People  []Person
 	Groups  []Group
 	Members []Members
@@ -100,8 +103,8 @@ func (s *Snapshot) Plan(c Change) (*Plan, error) {
 	return p.finish(), nil
 }
 
-// checkLimits refuses growth beyond a limit. Concurrent writes at several nodes can exceed one, and such a
-// directory must still accept other changes.
+// checkLimits refuses a change that makes a count grow beyond its limit. A directory may already be above a limit,
+// after concurrent writes at several nodes, and must then still accept other changes.
 func checkLimits(before, after Counts) error {
 	for _, l := range []struct {
 		noun                 string

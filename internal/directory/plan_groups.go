@@ -84,7 +84,7 @@ func (p *planner) setMembers(c *Change) error {
 	return nil
 }
 
-// lastRow returns the last row whose group gets e as a member.
+// lastRow returns the index of the last row of Change.Members whose group gets e as a member.
 func lastRow(rosters []*roster, e *entry) (row int) {
 	for _, r := range rosters {
 		if r.wanted[e] {

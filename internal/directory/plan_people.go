@@ -23,8 +23,8 @@ func (p *planner) deletePeople(c *Change) error {
 	return nil
 }
 
-// deleteUser deletes a user's records. It writes deletions for both the listed entry and the entry from claims even if
-// they are missing here, because another node may have them.
+// deleteUser deletes a user's records. It deletes both the imported entry and the entry from token claims, even if this
+// node has neither, because another node may have them.
 func (p *planner) deleteUser(u user) {
 	p.write(Record{mri: u.mri, kind: kindListed})
 	p.write(Record{mri: u.mri, kind: kindClaimed})
@@ -77,7 +77,8 @@ func (p *planner) putPeople(c *Change) error {
 	return nil
 }
 
-// putPerson writes a clean entry unless it is stored already. rows has the MRIs of all entries in the change.
+// putPerson writes a validated entry, unless the same is stored already. rows has the MRIs of all entries in the
+// change.
 func (p *planner) putPerson(person *Person, rows map[string]bool) (changed bool, err *Error) {
 	s := p.Result
 	u := s.user(person.User)
@@ -127,8 +128,8 @@ func (p *planner) move(from user, toMRI string) {
 	}
 }
 
-// checkUnique refuses an entry that takes a key from another entry of its source. It ignores keys that the entry had
-// before, because concurrent writes at several nodes can leave duplicates.
+// checkUnique refuses an entry whose source id or user name already belongs to another entry of the same source. It
+// does not check a value that the entry had before, because concurrent writes at several nodes can leave duplicates.
 func (p *planner) checkUnique(was, is *entry) *Error {
 	for _, f := range []struct {
 		name  string

@@ -11,7 +11,7 @@ type kind byte
 
 const (
 	kindListed  kind = 'p' // a person's entry from a listed source
-	kindClaimed kind = 'c' // a person's entry from token claims; stored separately, so that it never replaces a listed one
+	kindClaimed kind = 'c' // a person's entry from token claims; a separate record, so that it never replaces an imported one
 	kindPhoto   kind = 'f' // the hash of a person's photo
 	kindMember  kind = 'm'
 	kindGroup   kind = 'g'
@@ -39,7 +39,8 @@ func (r *Record) AppendKey(b []byte) []byte {
 	return b
 }
 
-// Subject returns the id of the user or group that r describes. It is empty for the switch.
+// Subject returns the id of the user or group that r describes. It is empty for the record that turns the directory on
+// or off.
 func (r *Record) Subject() string {
 	if r.kind == kindGroup {
 		return string(r.group[:])
@@ -90,7 +91,7 @@ func compareRecords(a, b *Record) int {
 	return cmp.Or(cmp.Compare(a.kind, b.kind), compareGUIDs(a.group, b.group))
 }
 
-// latest returns the records sorted by key. Of several with one key it keeps the last.
+// latest returns the records sorted by key. If several records have the same key, it keeps only the last.
 func latest(records []Record) []Record {
 	order := make([]int32, len(records))
 	for i := range order {

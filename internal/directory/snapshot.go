@@ -48,7 +48,8 @@ func (u *user) in(group guid) bool {
 	return ok
 }
 
-// named is an entry in the list of all people. It repeats the values that searches filter by.
+// named is an item in the list of all people by name. It has copies of the values that searches filter by, so that a
+// scan need not read the entry.
 type named struct {
 	entry    *entry
 	bits     signature
@@ -68,8 +69,8 @@ func newTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
 	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 }
 
-// fork returns a tree that shares its nodes with t until it changes them. Copy writes to its receiver, which
-// readers may be using, so it is called on a shallow copy.
+// fork returns a copy-on-write copy of t. The tree's Copy method writes to its receiver, which readers may be using, so
+// fork calls it on a shallow copy of t.
 func fork[T any](t *btree.BTreeG[T]) *btree.BTreeG[T] {
 	shallow := *t
 	return shallow.Copy()

@@ -16,7 +16,8 @@ var plainLetters = strings.NewReplacer(
 	"ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ð", "d", "þ", "th", "ħ", "h", "ı", "i", "ς", "σ", "’", "'", "ʼ", "'",
 )
 
-// accents are the marks that searches ignore. The marks of other scripts, such as Devanagari's vowels, are letters.
+// accents are the combining marks that searches ignore. The marks of other scripts, such as Devanagari's vowels, count
+// as letters.
 var accents = &unicode.RangeTable{R16: []unicode.Range16{
 	{Lo: 0x00ad, Hi: 0x00ad, Stride: 1}, // soft hyphen
 	{Lo: 0x0300, Hi: 0x036f, Stride: 1}, // Latin, Greek and Cyrillic
@@ -187,7 +188,8 @@ func Matcher(search string) func(text string) bool {
 	}
 }
 
-// mayMatch tests only p's own spelling, so that it stays small enough to be inlined into the scan of all people.
+// mayMatch reports whether a text with the signature s may match p. It does not test p.spelled, so that it stays small
+// enough to be inlined into the scan of all people.
 func (p *pattern) mayMatch(s *signature) bool {
 	return p.bits[0]&^s[0]|p.bits[1]&^s[1]|p.bits[2]&^s[2]|p.bits[3]&^s[3] == 0
 }

@@ -28,7 +28,7 @@ type judgement struct {
 	View
 	live     []Node            // members whose processes run
 	answered []Node            // live members with figures
-	absent   map[string]Member // members that the cluster is short of, by id
+	absent   map[string]Member // members that are gone and have been neither replaced nor forgotten, by id
 	report   Report
 }
 
@@ -94,7 +94,8 @@ func (j *judgement) add(check string, level Level, advice, format string, args .
 
 func hasFigures(n Node) bool { return n.Figures != nil }
 
-// stays reports whether a node responds and does not give up its work. A node of an older release is trusted to.
+// stays reports whether a node responds and is neither leaving nor draining. A node of an older release reports no
+// figures, and is assumed not to be draining.
 func stays(n Node) bool {
 	return n.Silent == "" && !n.Leaving && (n.Figures == nil || !n.Figures.Draining)
 }
@@ -228,7 +229,8 @@ func (j *judgement) checkDisk(n Node) {
 	case d.Full:
 		j.add("disks", Degraded, enlarge, "The disk of %s is full, so the node stores no changes.", n.Label())
 	case d.FreeBytes < 2*d.MinFreeBytes:
-		level := Note // on a large disk the limit is 5 %, so gigabytes may be left
+		// Start with a mere note. On a large disk the limit is 5 % of its size, so gigabytes may still be free.
+		level := Note
 		if d.FreeBytes-d.MinFreeBytes < minHeadroom {
 			level = Degraded
 		}
@@ -282,7 +284,8 @@ func (j *judgement) checkClocks() {
 	}
 	byTime := func(a, b Node) int { return a.Figures.Time.Compare(b.Figures.Time) }
 	first, last := slices.MinFunc(j.answered, byTime), slices.MaxFunc(j.answered, byTime)
-	// The nodes read their clocks at different moments between Asked and Now, which explains that much of the difference.
+	// The nodes read their clocks at different moments between j.Asked and j.Now. Subtract that interval, since clocks
+	// that agree can differ by as much.
 	if spread := last.Figures.Time.Sub(first.Figures.Time) - j.Now.Sub(j.Asked); spread >= maxClockSpread {
 		j.add("clocks", Degraded, advice, "The clock of %s is at least %s ahead of the clock of %s.", last.Label(), span(spread), first.Label())
 	}

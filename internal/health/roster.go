@@ -19,7 +19,7 @@ type Roster struct {
 // Entry is a member in a roster.
 type Entry struct {
 	Member
-	Replaced bool `json:"replaced,omitempty"` // the member is gone, and the cluster is not short of it
+	Replaced bool `json:"replaced,omitempty"` // the member is gone, but the cluster no longer needs it back
 }
 
 // Update records the members that gossip lists now, including this node.
@@ -50,7 +50,9 @@ func (r *Roster) Update(listed []Member, now time.Time) {
 		if e.Live() && !isListed[e.ID] { // this node has restarted and has not met the member since
 			e.State, e.Since = Dead, now
 		}
-		if e.State == Left && (!e.Stores || stores >= fullCopies) { // the cluster was made smaller and has lost nothing
+		// A member that has left on purpose need not come back if it stored no users, or if enough nodes remain for all
+		// copies.
+		if e.State == Left && (!e.Stores || stores >= fullCopies) {
 			e.Replaced = true
 		}
 	}
@@ -61,8 +63,8 @@ func (r *Roster) Update(listed []Member, now time.Time) {
 	r.Entries = r.Entries[max(len(r.Entries)-len(listed)-maxRoster, 0):]
 }
 
-// replaceWith lets a new member take the place of one that was gone when it started and whose roles it has, preferably
-// one of the same name.
+// replaceWith marks one departed member as replaced by the new member m. The departed member must have been gone when m
+// started, and m must have all its roles. One with the same name as m is preferred.
 func (r *Roster) replaceWith(m Member) {
 	fits := func(e Entry) bool {
 		return !e.Live() && !e.Replaced && m.Started.After(e.Since) && (m.Stores || !e.Stores) && (m.Gateway || !e.Gateway)
@@ -76,7 +78,7 @@ func (r *Roster) replaceWith(m Member) {
 	}
 }
 
-// Absent returns the members that the cluster is short of.
+// Absent returns the members that are gone and have not been replaced.
 func (r *Roster) Absent() (absent []Member) {
 	for _, e := range r.Entries {
 		if !e.Live() && !e.Replaced {
@@ -98,9 +100,11 @@ func (r *Roster) Forget(member string) (forgotten []Member) {
 	return forgotten
 }
 
-// absentees merges the rosters of the nodes that answered, and returns the absent members by id. A node that was down
-// may have missed that a member was replaced or forgotten. So a member that gossip no longer lists is left out if another
-// node, which kept a roster when the member disappeared, does not miss it.
+// absentees merges the rosters of the nodes that answered, and returns the absent members by id.
+//
+// A node that was down may not know that a member has been replaced or forgotten. So if gossip no longer lists a
+// member, one node can overrule the others: the member is left out if a node that already kept a roster when the member
+// disappeared does not report it as absent.
 func absentees(listed []Node) map[string]Member {
 	answered := where(listed, hasFigures)
 	absent := map[string]Member{}

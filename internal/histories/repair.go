@@ -21,9 +21,9 @@ const (
 	pullTimeout    = 5 * time.Second
 )
 
-// repair fetches the records that this node has missed. The first pass with a new shard table covers all
-// records, and later passes only recent ones. Copies may differ permanently, because each node trims its
-// own, so a remaining difference does not cause another pass.
+// repair fetches the history records that this node has missed. The first pass with a new shard table covers all
+// records, and later passes only recent ones. A difference that remains after a pass does not cause another pass: the
+// nodes' histories may differ permanently, because each node trims its own.
 func (s *Service) repair(ctx context.Context) {
 	defer s.cfg.Panics.All("repairing the history")
 	var (
@@ -34,7 +34,9 @@ func (s *Service) repair(ctx context.Context) {
 	for pause.For(ctx, time.Second) == nil {
 		now := s.cfg.Now()
 		switch current := s.cfg.Node.Table(); {
-		case current != table: // wait one round, so that the other members have begun to send their commits here
+		case current != table:
+			// The table is new. Wait a second before the pass, so that the other members have begun to send their
+			// commits here.
 			table, due, since = current, now, 0
 		case now.Before(due):
 		case s.pullAll(ctx, table, since):

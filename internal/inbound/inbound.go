@@ -48,8 +48,8 @@ func (s Socket) Age() (age time.Duration, ok bool) {
 	return max(state.sinceData-resolution, 0), ok
 }
 
-// HungUp reports whether the connection is known to have ended. The kernel knows that before the
-// process has read up to the end.
+// HungUp reports whether the connection is known to have ended. It asks the kernel, which knows that even while unread
+// data remains in the socket.
 func (s Socket) HungUp() bool {
 	if s.raw == nil {
 		return false

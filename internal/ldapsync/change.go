@@ -14,8 +14,8 @@ func tooMany(missing, remaining int) bool {
 	return missing > 0 && remaining == 0 || missing > alwaysAllowed && missing > (missing+remaining)/share
 }
 
-// change returns the change that makes s agree with the listing, and records in the report what is missing and
-// who is reactivated. LDAP has no attribute for "active": it says so by listing an account that is not disabled.
+// change returns the change that makes s agree with the listing. It records in the report what is missing and who is
+// reactivated. LDAP has no attribute for "active", so every listed account that is not disabled counts as active.
 func (l *listing) change(s *directory.Snapshot, removeMissing bool) directory.Change {
 	c := directory.Change{People: slices.Clip(l.people), Photos: l.photos}
 	missing, missingGroups := l.missingPeople(s, &c), l.missingGroups(s)

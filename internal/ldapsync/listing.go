@@ -41,7 +41,8 @@ type listing struct {
 	photoBytes int
 	groups     []*group
 
-	// The keys are distinguished names in canonical form, user ids, user names in lower case, and uids.
+	// Indexes of the people and groups above. A distinguished name (DN) is in canonical form, and a user name is in
+	// lower case.
 	personByDN  map[string]presence.UserID
 	groupByDN   map[string]*group
 	dnByUser    map[presence.UserID]string
@@ -75,7 +76,8 @@ func (l *listing) warn(dn, format string, args ...any) {
 func text(e *ldap.Entry, attributes ...string) string {
 	for _, name := range attributes {
 		raw := e.GetEqualFoldRawAttributeValue(name)
-		if strings.EqualFold(name, "objectGUID") && len(raw) == 16 { // binary, with the first three fields in little-endian order
+		// Active Directory's objectGUID is binary, with its first three fields in little-endian order.
+		if strings.EqualFold(name, "objectGUID") && len(raw) == 16 {
 			guid := presence.TenantID(raw)
 			slices.Reverse(guid[0:4])
 			slices.Reverse(guid[4:6])
@@ -208,7 +210,9 @@ func (l *listing) addGroup(e *ldap.Entry, members []string) error {
 	}
 	g := &group{Group: full}
 	for _, dn := range members {
-		u, ok := l.personByDN[strings.ToLower(dn)] // most names are canonical already, and parsing is slow
+		// Try the name without parsing it first. Most names are canonical once they are in lower case, and parsing is
+		// slow.
+		u, ok := l.personByDN[strings.ToLower(dn)]
 		if !ok {
 			dn = canonical(dn)
 			u, ok = l.personByDN[dn]

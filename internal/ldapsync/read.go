@@ -155,8 +155,8 @@ func search(conn searcher, base, filter string, attributes []string, add func(*l
 	}
 }
 
-// allMembers returns the distinguished names of a group's members. Active Directory returns a large group in ranges,
-// as member;range=0-1499, of which the last ends with a star.
+// allMembers returns the distinguished names of a group's members. Active Directory returns a large group in ranges, as
+// attributes such as member;range=0-1499. The last range has a star in place of its end.
 func allMembers(conn searcher, e *ldap.Entry) ([]string, error) {
 	members := slices.Concat(e.GetEqualFoldAttributeValues("member"), e.GetEqualFoldAttributeValues("uniqueMember"))
 	for from, continued := 0, false; ; continued = true {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// Tolerance is how close in time two writes must be to count as concurrent. A client that
-	// waits longer than this for an answer cannot be overtaken by its own earlier write.
+	// Tolerance is how close in time two writes must be to count as concurrent. If a client waits longer than this for
+	// an answer before it sends its next write, the earlier write can never replace the later one.
 	Tolerance = 250 * time.Millisecond
 	// MaxAge is the age at which an owner refuses a stamp. It is much shorter than the lifetime of tombstones, so a
 	// delayed write cannot arrive after the tombstone of a newer write is gone.
@@ -105,14 +105,16 @@ func (w Write) Next() Write {
 	return w
 }
 
-// Restamp returns the write with a version that the owner has offered in its refusal. fresh is the
-// version of a write that arrives now. If ok is false, the stored element may be the client's own
-// later write, and the refusal must go back to the client.
+// Restamp gives a refused write a new version, so that it can be sent again. offered is the version that the owner said
+// it would accept, and fresh is the version of a write that arrives now. If ok is false, the stored element may be the
+// client's own later write, and the refusal must go back to the client.
 //
-// A prompt refusal proves that the stored element is not much newer than the write, whatever the
-// clocks say. A close version proves the same however late the refusal is. A client that dates its
-// writes needs no tolerance. Its write is restamped only above another one with the same time, or to
-// make up for a wrong clock.
+// Restamping is safe if the stored element is not much newer than the write. Either of two things proves that: a
+// refusal that comes within Tolerance, whatever the clocks say, or an offered version within Tolerance of the write's
+// first one, however late the refusal is.
+//
+// A client that dates its own writes needs no tolerance. Its write is restamped only to get above another write with
+// the same time, or to make up for a wrong clock.
 func (w Write) Restamp(offered, fresh presence.Version, now time.Time) (next Write, ok bool) {
 	prompt := !w.made.IsZero() && now.Sub(w.made) <= Tolerance
 	ahead := offered.Millis() - w.first.Millis()
@@ -124,7 +126,8 @@ func (w Write) Restamp(offered, fresh presence.Version, now time.Time) (next Wri
 	case !prompt && !near, w.byClient && near:
 		return w, false
 	case prompt && offered > w.Stamp.Version:
-		offered = max(offered, fresh) // otherwise a stream of newer writes would overtake it again
+		// Move up to the current time, or a steady stream of newer writes would overtake this one again.
+		offered = max(offered, fresh)
 	}
 	w.Stamp.Version = offered
 	w.restamps++

@@ -45,8 +45,8 @@ func NewPolicy(hosts []string, loopback bool) Policy {
 	return p
 }
 
-// Check parses a URL and rejects it if the policy forbids it. The error is a predicate, such as "must begin with
-// https://", that is meant for the user who gave the URL.
+// Check parses a URL and rejects it if the policy forbids it. The error is meant for the user who gave the URL. Its
+// text is a sentence without a subject, such as "must begin with https://".
 func (p *Policy) Check(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	switch {

@@ -46,9 +46,11 @@ type Reference struct {
 	Now time.Time
 	// Zone is the zone of times without an offset. If it is nil, they are refused.
 	Zone *time.Location
-	// Past means that the time is expected to be before Now. A time of day, a date without a year, or a time in the
-	// hour that a clock change repeats is then the most recent one, and a bare duration counts backwards. Otherwise a
-	// time of day is today's, and the others are the next ones.
+	// Past means that the time is expected to be before Now. An ambiguous input then means its most recent occurrence.
+	// That applies to a time of day, a date without a year, and a time in the hour that a clock change repeats. A bare
+	// duration counts backwards.
+	//
+	// If Past is false, a time of day is today's, and the other ambiguous inputs mean their next occurrence.
 	Past bool
 }
 
@@ -58,8 +60,8 @@ func (r Reference) Time(text string) (time.Time, error) {
 	return t, err
 }
 
-// Period is Time that also returns the length of the period that a clock reading names: a minute
-// for 10:02, a second for 10:02:07. The length is 0 for timestamps and relative times.
+// Period is like Time, but also returns the precision of a time of day: a minute for 10:02, a second for 10:02:07. The
+// length is 0 for timestamps and relative times.
 func (r Reference) Period(text string) (start time.Time, length time.Duration, err error) {
 	text = strings.Join(strings.Fields(presence.PlainID(text)), " ")
 	lower := strings.ToLower(text)
@@ -79,7 +81,8 @@ func (r Reference) Period(text string) (start time.Time, length time.Duration, e
 
 // relative reads now, 10m ago, -10m, in 2h, +2h and a bare duration.
 func (r Reference) relative(text string) (time.Time, bool) {
-	if r.Now.IsZero() || strings.Contains(text, ":") { // 01:30:00 is a time of day here
+	// Text with a colon, such as 01:30:00, is a time of day and not a duration.
+	if r.Now.IsZero() || strings.Contains(text, ":") {
 		return time.Time{}, false
 	}
 	if text == "now" {
@@ -233,7 +236,8 @@ func (r Reference) inNearestYear(date, today time.Time) []time.Time {
 	if r.Past {
 		step = -1
 	}
-	for year := today.Year(); ; year += step { // 29 February takes up to eight steps
+	// The loop ends within eight steps, the longest gap between two years with a 29 February.
+	for year := today.Year(); ; year += step {
 		if day := date.AddDate(year, 0, 0); day.Day() == date.Day() && day.Compare(today) != -step {
 			return []time.Time{day}
 		}

@@ -23,7 +23,9 @@ func Zone(text string) (*time.Location, error) {
 	if name == "" || strings.EqualFold(name, "tzone://Microsoft/Utc") { // Exchange uses this name for some mailboxes
 		return time.UTC, nil
 	}
-	for _, offset := range []string{name, "+" + name} { // a URL turns the plus sign into a blank
+	// Also try the name with a plus sign in front. In a URL's query, the plus of +01:00 becomes a blank, which was
+	// trimmed above.
+	for _, offset := range []string{name, "+" + name} {
 		if zone := (Reference{}).zoneOf(offset); zone != nil {
 			return zone, nil
 		}
@@ -96,7 +98,7 @@ func Offsets(text string) (*time.Location, error) {
 	for i, part := range parts {
 		fromText, offsetText, _ := strings.Cut(part, ":")
 		from, fromErr := strconv.ParseInt(fromText, 10, 64)
-		offset, offsetErr := strconv.ParseInt(offsetText, 10, 18) // up to 36 hours
+		offset, offsetErr := strconv.ParseInt(offsetText, 10, 18) // 18 bits allow offsets of up to 36 hours
 		if errors.Join(fromErr, offsetErr) != nil || from <= last {
 			return nil, errOffsets
 		}
@@ -104,7 +106,8 @@ func Offsets(text string) (*time.Location, error) {
 		times, indexes = binary.BigEndian.AppendUint64(times, uint64(from)), append(indexes, byte(i))
 		types = append(binary.BigEndian.AppendUint32(types, uint32(offset)), 0, 0) // not summer time, no name
 	}
-	file := append(tzifHeader(0, 0), tzifHeader(len(parts), 1)...) // readers skip the block of version 1
+	// A TZif file has two blocks. The first, of version 1, can be empty because readers skip it.
+	file := append(tzifHeader(0, 0), tzifHeader(len(parts), 1)...)
 	file = append(append(append(append(file, times...), indexes...), types...), 0)
 	return time.LoadLocationFromTZData("", file)
 }

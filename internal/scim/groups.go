@@ -34,7 +34,7 @@ func groupResource(g *directory.Group) object {
 // that lacks the attribute.
 func members(s *directory.Snapshot, group string) []any {
 	list := []any{}
-	page, _ := s.People(directory.Query{Group: group, Source: directory.SCIM, Inactive: true}) // a group that no longer exists has no members
+	page, _ := s.People(directory.Query{Group: group, Source: directory.SCIM, Inactive: true}) // the query fails only if the group no longer exists, which leaves the list empty
 	for i := range page.Items {
 		list = append(list, object{"value": page.Items[i].SourceID, "display": page.Items[i].Name()})
 	}
@@ -218,7 +218,8 @@ func (l *roster) apply(o *operation) error {
 		}
 		if p, ok := l.snapshot.BySourceID(directory.SCIM, id); ok {
 			l.wanted[p.User] = o.op != "remove"
-		} else if _, isGroup := l.snapshot.Group(id); !isGroup && o.op != "remove" { // groups within groups are ignored
+		} else if _, isGroup := l.snapshot.Group(id); !isGroup && o.op != "remove" {
+			// The id is neither a user's nor a group's. A group as a member would be ignored, not refused.
 			return invalid("members[%d].value: there is no user with the id %.100q", i, id)
 		}
 	}

@@ -55,7 +55,8 @@ var plainPath = regexp.MustCompile(`^(\w+)(?:\[value eq "([\w-]*)"\])?$`)
 func parsePath(text string, value any) (filter.Path, error) {
 	lower := strings.ToLower(text)
 	_, isObject := asObject(value)
-	if strings.HasPrefix(lower, "urn:") && strings.HasSuffix(lower, ":user") && (isObject || value == nil) { // a whole extension
+	// A path that is only a schema's URN names a whole extension, not an attribute in it.
+	if strings.HasPrefix(lower, "urn:") && strings.HasSuffix(lower, ":user") && (isObject || value == nil) {
 		return filter.Path{AttributePath: filter.AttributePath{AttributeName: text}}, nil
 	}
 	if m := plainPath.FindStringSubmatch(text); m != nil {
@@ -116,7 +117,8 @@ func (o *operation) assign(parent object, name string) {
 	old := parent.object(name)
 	changes, isObject := asObject(o.value)
 	switch {
-	case o.op == "remove" && isList && o.value != nil: // Entra and Authentik list the entries to remove
+	case o.op == "remove" && isList && o.value != nil:
+		// Entra and Authentik name the entries to remove in the value, not in a filter.
 		parent.set(name, orNil(slices.DeleteFunc(list, named)))
 	case o.op == "remove":
 		parent.set(name, nil)
@@ -141,8 +143,9 @@ func sameEntry(a, b any) bool {
 	return x.text("value") == y.text("value") && (x.text("type") == y.text("type") || x.text("type") == "" || y.text("type") == "")
 }
 
-// applyToEntries applies the operation to the entries that its filter selects, or to their attribute sub. If none is
-// selected it adds one, because Entra replaces emails[type eq "work"].value of a user who has no such address yet.
+// applyToEntries applies the operation to the list entries that its filter selects. If sub is not empty, it changes
+// only that sub-attribute of them. If no entry is selected, it adds one, because Entra sends a replace of emails[type
+// eq "work"].value even for a user who has no such address yet.
 func (o *operation) applyToEntries(list []any, sub string) []any {
 	selected := func(v any) bool {
 		entry, ok := asObject(v)

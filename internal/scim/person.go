@@ -30,7 +30,7 @@ func (r *request) person(resource object) (p directory.Person, err error) {
 		GivenName:   name.text("givenName"), FamilyName: name.text("familyName"),
 		Mail: first(mails), Addresses: mails[min(1, len(mails)):], Phone: first(resource.values("phoneNumbers", "value")),
 		Title: resource.text("title"), Department: resource.object(enterpriseSchema).text("department"),
-		TimeZone: resource.text("timezone"), Office: first(resource.values("addresses", "formatted")), // Entra puts the office there
+		TimeZone: resource.text("timezone"), Office: first(resource.values("addresses", "formatted")), // Entra sends the office as an address
 		Inactive: resource.get("active") == false,
 	}
 	if p.User, err = r.user(&p); err != nil {
@@ -71,7 +71,8 @@ func normalize(resource object) error {
 	if resource.get("active") == nil {
 		resource.set("active", true)
 	}
-	if enterprise := resource.object(enterpriseSchema); enterprise.text("manager") != "" { // Entra sends the bare id
+	// Entra sends the manager as a bare id instead of an object.
+	if enterprise := resource.object(enterpriseSchema); enterprise.text("manager") != "" {
 		enterprise.set("manager", object{"value": enterprise.text("manager")})
 	} else if list, ok := enterprise.get("manager").([]any); ok && len(list) == 1 {
 		enterprise.set("manager", list[0])
@@ -129,7 +130,8 @@ func conformEntries(value any, a attribute) error {
 }
 
 // takePhoto removes the photos that are given as data URIs from a resource, and returns the first that the directory
-// accepts. Others, such as Authentik's initials in SVG, must not keep the person out.
+// accepts. Other photos, such as Authentik's initials in SVG, are dropped without an error, so that the person is still
+// stored.
 func takePhoto(resource object) (photo []byte) {
 	resource.set("photos", orNil(slices.DeleteFunc(asList(resource.get("photos")), func(v any) bool {
 		entry, _ := asObject(v)

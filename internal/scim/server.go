@@ -64,7 +64,8 @@ type request struct {
 // handler returns the status and the body of the response. The body may be nil.
 type handler func(*request) (int, any, error)
 
-// userKeys maps a segment after Prefix to the attribute that has the same value as the user claim of the tokens.
+// userKeys maps the optional path segment after Prefix to the SCIM attribute from which user ids are derived. That
+// attribute must have the same value as the user claim in the person's tokens.
 var userKeys = map[string]string{"": "externalId", "/by-username": "userName", "/by-email": "emails"}
 
 // New returns the handler for all paths under Prefix.
@@ -139,7 +140,8 @@ func (s *server) handle(w http.ResponseWriter, r *http.Request, segment string, 
 		default:
 			return 0, nil, front.ErrRate.With("other large SCIM requests are in progress")
 		}
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(largeBodyTime)) // otherwise the server's deadline holds
+		// Allow more time for a large body. If that fails, the server's usual deadline applies.
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(largeBodyTime))
 		all := bytes.NewBuffer(text)
 		_, err = all.ReadFrom(io.LimitReader(r.Body, int64(limit.bytes-len(text))+1))
 		text = all.Bytes()
@@ -154,7 +156,8 @@ func (s *server) handle(w http.ResponseWriter, r *http.Request, segment string, 
 }
 
 func (l bodyLimit) decode(text []byte, declared int64) (object, error) {
-	// Commas and brackets in strings count too, so this overestimates.
+	// Estimate the number of JSON values without decoding. The estimate may be too high, because commas and brackets
+	// inside strings are counted too.
 	values := bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("{")) + bytes.Count(text, []byte("["))
 	if len(text) > l.bytes || declared > int64(l.bytes) || values > l.values {
 		return nil, refuse(http.StatusRequestEntityTooLarge, "", "the body has more than %d KiB or %d values", l.bytes>>10, l.values)
@@ -218,7 +221,8 @@ func writeError(w http.ResponseWriter, err error) {
 		}
 	case errors.Is(err, directory.ErrLimit):
 		e = &refusal{http.StatusBadRequest, "invalidValue", err.Error()}
-	case errors.Is(err, directory.ErrOff): // not 404, which senders take to mean that a user is gone
+	case errors.Is(err, directory.ErrOff):
+		// Answer with 403. A SCIM client would take 404 to mean that the user has been deleted.
 		e = &refusal{http.StatusForbidden, "", err.Error()}
 	default:
 		other := front.Refusal(err)

@@ -116,8 +116,8 @@ func (c cookies) setParts(w http.ResponseWriter, text string) {
 
 func (c cookies) loginName(state string) string { return c.name + "-login-" + state }
 
-// addLogin sets the cookie of a new sign-in. It deletes the cookies of the oldest sign-ins, which browsers send first,
-// so that abandoned ones cannot fill the request's header.
+// addLogin sets the cookie of a new sign-in. It deletes the cookies of the oldest unfinished sign-ins, so that
+// abandoned ones cannot fill the request's header. Browsers send the oldest cookies first.
 func (c cookies) addLogin(w http.ResponseWriter, r *http.Request, login *messages.PageLogin) error {
 	text, err := c.seal("login", login)
 	if err != nil {

@@ -54,7 +54,9 @@ func (s *Service) callback(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	login, err := s.cookies.takeLogin(w, r, query.Get("state"), s.front.Now())
 	if errors.Is(err, errSignedOut) {
-		if _, err := s.cookies.session(r); err == nil { // the user has gone back in the browser's history
+		// The sign-in's cookie is gone. If there is a session, the user has only gone back to this URL in the browser's
+		// history.
+		if _, err := s.cookies.session(r); err == nil {
 			redirect(w, s.config.URL+"/")
 			return
 		}

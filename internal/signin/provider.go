@@ -232,7 +232,7 @@ func (p *provider) verify(ctx context.Context, idToken string) (*oidc.IDToken, e
 	return d.oidc.Verifier(&oidc.Config{ClientID: p.config.ClientID, Now: p.now}).Verify(ctx, idToken)
 }
 
-// profileTimeout limits the requests for a user's name, without which a session works too.
+// profileTimeout limits the requests for a user's name. It is short, because a session also works without the name.
 const profileTimeout = 3 * time.Second
 
 // profile returns the claims that describe the user, or nil. They are the ID token's, or the userinfo endpoint's if the
@@ -247,7 +247,7 @@ func (p *provider) profile(ctx context.Context, g grant) (claims json.RawMessage
 	}
 	info, err := p.discovered.Load().oidc.UserInfo(ctx, oauth2.StaticTokenSource(&oauth2.Token{AccessToken: g.access}))
 	if err == nil && info.Subject == id.Subject {
-		_ = info.Claims(&claims) // UserInfo has parsed this JSON
+		_ = info.Claims(&claims) // cannot fail, because UserInfo has already parsed the same JSON
 	}
 	return claims
 }

@@ -60,8 +60,9 @@ func newRenewer(node *cluster.Node, p *panics.Log, use func(context.Context, *st
 	return r
 }
 
-// ask returns the answer of the session's node. It passes over members that serve no page or are closing, but not over
-// one that is silent, because that one may be using the refresh token.
+// ask sends a request to the node that handles its session, and returns the answer. If a member serves no page or is
+// closing, ask tries the next candidate. It does not do so if a member fails to answer, because that member may be
+// using the refresh token.
 func (r *renewer) ask(ctx context.Context, m *messages.UsePageSession) *messages.PageToken {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	// renewAhead is how long before its expiry a token is replaced, but at most half of its lifetime. The page asks for
-	// a new token closer to the expiry than this, so it never gets its current token back.
+	// renewAhead is how long before its expiry a token is replaced. A short-lived token is replaced after half of its
+	// lifetime instead. The page asks for a new token only when less time than this remains, so it never gets its
+	// current token back.
 	renewAhead = 5 * time.Minute
 	// leeway is how long after its expiry the verifier still accepts a token.
 	leeway = time.Minute
@@ -107,14 +108,16 @@ func (s *Service) renew(ctx context.Context, st *state) (pageToken, error) {
 		return token, err
 	}
 	st.token, st.renewAt = token.text, token.expires().Add(-min(renewAhead, token.expires().Sub(s.front.Now())/2))
-	if st.session.Renewals > 1 { // the first renewal is part of the sign-in
+	// The first renewal is part of the sign-in, which passes the user's profile to the directory itself.
+	if st.session.Renewals > 1 {
 		s.learn(ctx, token, granted)
 	}
 	return token, nil
 }
 
-// checkUser returns an error unless the token is that of the session's user, whose sign-in has not been revoked. A
-// revocation of the tokens issued before some time must also end the sessions that could get newer ones.
+// checkUser returns an error if the token is not that of the session's user, or if it is revoked. It also checks the
+// time of the session's sign-in against the revocations. Otherwise a session could escape a revocation of earlier
+// tokens by getting a newer one.
 func (s *Service) checkUser(session *messages.PageSession, t pageToken) error {
 	if t.id.User.String() != session.User {
 		return errSignedOut.With("the renewed token names another user than the sign-in did")

@@ -83,7 +83,8 @@ type Service struct {
 // New returns a Service, which also renews sessions for other members. Call it before the node joins them. It does not
 // contact the provider.
 func New(c Config, f *front.Front) *Service {
-	// A __Host- cookie belongs to the whole host, on which several clusters may have their pages.
+	// Put a hash of the page's URL into the cookie's name. A __Host- cookie belongs to the whole host, on which several
+	// clusters may have their pages.
 	page := sha256.Sum256([]byte(c.URL))
 	s := &Service{
 		config: c, front: f, provider: newProvider(c, f.Now), warnings: ratelog.New(f.Log, f.Now), mux: http.NewServeMux(),

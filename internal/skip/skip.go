@@ -22,6 +22,6 @@ func OutsideCI(t testing.TB, format string, args ...any) {
 
 // InCI reports whether the environment has CI=true.
 func InCI() bool {
-	ci, _ := strconv.ParseBool(os.Getenv("CI")) // unset or not a boolean: false
+	ci, _ := strconv.ParseBool(os.Getenv("CI")) // an unset or invalid value gives false
 	return ci
 }

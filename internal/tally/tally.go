@@ -110,7 +110,7 @@ func (t *Tally) Sweep() (removed []presence.UserID) {
 	}
 	t.unplaced = nil
 	if len(t.people) == 0 {
-		*t = Tally{} // maps do not shrink
+		*t = Tally{} // replace the empty maps, because Go maps never release memory
 	}
 	return removed
 }
@@ -128,7 +128,9 @@ func (g *Group) put(at int, p *person) {
 // slice, which must not be modified afterwards. An unknown person is ignored.
 func (t *Tally) Set(u presence.UserID, state *presence.State, blocked []uint64) {
 	if state.Availability == presence.PresenceUnknown {
-		blocked = nil // all viewers see the same of a person who is withheld, or a block would show
+		// Ignore the blocks of a person who is shown as unknown to everybody. A blocked viewer would see Offline
+		// instead, which would reveal the block.
+		blocked = nil
 	}
 	p := t.people[u]
 	if p == nil {

@@ -150,7 +150,9 @@ func (t *Tally) View(g *Group, v Viewer, w *Window, members []Member) (Summary, 
 		s.Matching += int(n) * int(wanted>>i&1)
 	}
 	at, skip, left := 0, w.Offset, min(w.Size, s.Matching-w.Offset)
-	if s.Matching == s.Total { // everybody passes, so the offset is a position
+	// If every member passes the filters, the window's offset is an index into the group, and nothing needs to be
+	// skipped.
+	if s.Matching == s.Total {
 		at, skip = skip, 0
 	}
 	next, _ := slices.BinarySearch(m.positions, at)

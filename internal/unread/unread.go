@@ -32,13 +32,13 @@ const (
 	maxNameBytes = 64
 )
 
-// Parts returns the parts of a request that its route ignores. The variadic argument lists the expected parts: names of
-// query parameters, and Body. The result has the sorted names of all other parameters, followed by Body if the request
-// has an unexpected body with fields.
+// Parts returns the names of the query parameters that a route does not read, sorted. If the request also has a body
+// with fields that the route does not read, the result ends with Body. The argument read lists what the route does
+// read: names of query parameters, and Body.
 //
-// An expected name that ends in "..." may be repeated in the query. Any other parameter is reported if it has several
-// different values. The error is non-nil for a malformed query. Unless Body is expected, Parts consumes the beginning
-// of the body.
+// A parameter in read is reported too if the query gives it several different values. To allow that, add "..." to its
+// name in read. The error is non-nil for a malformed query. Unless read has Body, Parts consumes the beginning of the
+// body.
 func Parts(r *http.Request, read ...string) ([]string, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	var names []string
@@ -129,7 +129,7 @@ func HeaderValue(names []string) string {
 // Reported returns the names that were given to Report.
 func Reported(w http.ResponseWriter) (names []string) {
 	for _, escaped := range w.Header().Values(Header) {
-		name, _ := url.PathUnescape(escaped) // Report has escaped it
+		name, _ := url.PathUnescape(escaped) // cannot fail, because Report did the escaping
 		names = append(names, name)
 	}
 	return names

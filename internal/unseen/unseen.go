@@ -33,7 +33,8 @@ func Among(ctx context.Context, sys *actors.System, tenant presence.TenantID, us
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	snapshots, _ := sys.ReadMany(ctx, presence.UserID{Tenant: tenant, MRI: readerMRI}, users) // users whose node does not answer come back as PresenceUnknown
+	// The error is ignored. A user whose node does not answer comes back as PresenceUnknown, and so counts as seen.
+	snapshots, _ := sys.ReadMany(ctx, presence.UserID{Tenant: tenant, MRI: readerMRI}, users)
 	for _, s := range snapshots {
 		if s.Version == 0 && s.State.Availability == presence.Offline {
 			unseen = append(unseen, s.User)

@@ -95,7 +95,8 @@ func check(ctx context.Context, server, token string) (user string, err error) {
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = c.SignOut(ctx) }() // an endpoint that is left behind expires
+	// An error is ignored: an endpoint that was not signed out expires by itself.
+	defer func() { _ = c.SignOut(ctx) }()
 	state := c.State()
 	if strings.HasPrefix(state.User, "28:") {
 		return "", errors.New("that is an application's key or token, but the agent needs a person's: make a personal key on the page")

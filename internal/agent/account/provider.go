@@ -105,7 +105,8 @@ func (d discovery) scopes(more []string) []string {
 	return scopes
 }
 
-// oauth returns the configuration of a public client. With no style set, the library would send a refused token twice.
+// oauth returns the configuration of a public OAuth client. It sets AuthStyle, because otherwise the library would try
+// both styles, and so send a refused token twice.
 func (g *Grant) oauth() *oauth2.Config {
 	return &oauth2.Config{ClientID: g.ClientID, Endpoint: oauth2.Endpoint{TokenURL: g.TokenURL, AuthStyle: oauth2.AuthStyleInParams}}
 }

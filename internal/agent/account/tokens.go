@@ -15,11 +15,12 @@ import (
 	"rollcall/internal/agent/statefile"
 )
 
-// longestReuse is the age at which a token is renewed at the latest, when it is asked for. An ID token may expire long
-// before the access token whose lifetime the provider states.
+// longestReuse is the age after which a token is no longer reused, whatever lifetime the provider has stated. That
+// lifetime is the access token's, and an ID token may expire much earlier.
 const longestReuse = 10 * time.Minute
 
-// notAboutUser lists the token endpoint's error codes after which the same refresh token may work again.
+// notAboutUser lists the token endpoint's error codes that do not mean that the user's sign-in has ended. After one of
+// them, the same refresh token may work again.
 var notAboutUser = []string{"", "invalid_client", "unauthorized_client", "unsupported_grant_type", "invalid_scope", "server_error", "temporarily_unavailable", "slow_down"}
 
 // Tokens supplies the bearer tokens of one account. It is safe for concurrent use.
@@ -90,7 +91,8 @@ func (t *Tokens) refresh(ctx context.Context) error {
 		return explain(err)
 	}
 	if g.RefreshToken = token.RefreshToken; stored.Grant == nil || g.RefreshToken != stored.Grant.RefreshToken {
-		if err := statefile.Write(t.store.path(), t.account); err != nil { // the token in memory keeps working
+		// A failure to save is not fatal, because the refresh token in memory keeps working.
+		if err := statefile.Write(t.store.path(), t.account); err != nil {
 			t.log.Warn("the renewed sign-in could not be saved, so you may have to sign in again after a restart", "error", err)
 		}
 	}

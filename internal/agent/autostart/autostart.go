@@ -44,7 +44,9 @@ func desktopEntry(command []string) string {
 	for i, argument := range command {
 		quoted[i] = `"` + execEscapes.Replace(argument) + `"`
 	}
-	if strings.Contains(command[0], "%") { // GLib looks for the program before it turns %% into %
+	// GLib looks the program up before it turns %% back into %, so it would not find such a path. Start the program
+	// through env instead.
+	if strings.Contains(command[0], "%") {
 		quoted = append([]string{"env"}, quoted...)
 	}
 	return "[Desktop Entry]\nType=Application\nName=Rollcall agent\nComment=Sets your presence from this computer\n" +

@@ -71,7 +71,8 @@ func (d *Desktop) Observe(r Reading) Step {
 	before := d.last
 	d.last = r
 	used := d.noteInput(before, r)
-	if r.Asleep && before.Asleep { // any request would wake the device at the node
+	// Send nothing while the computer stays asleep, because any request would make the node treat the device as awake.
+	if r.Asleep && before.Asleep {
 		return Step{}
 	}
 	if before.At.IsZero() || before.Asleep {

@@ -132,7 +132,8 @@ func (d *desktop) audioValue(object, selector uint32) (value uint32) {
 func (*desktop) notify(ctx context.Context, text string) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	// The text is an argument, so that it is never parsed as a script. The log has it too, so an error is ignored.
+	// The text is passed as an argument, so that it is never parsed as a script. An error is ignored, because the same
+	// text is in the log.
 	_ = exec.CommandContext(ctx, "/usr/bin/osascript",
 		"-e", "on run argv", "-e", `display notification (item 1 of argv) with title "Rollcall"`, "-e", "end run", text).Run()
 }

@@ -14,7 +14,8 @@ const (
 	probeInterval = 30 * time.Second
 	// answerTimeout limits each request to a service of the desktop.
 	answerTimeout = 3 * time.Second
-	// lockGrace is the time after a request to lock in which input is taken for the key press that made the request.
+	// lockGrace is the time after a request to lock the screen in which input does not count as the person's return.
+	// Such input is probably the key press that locked the screen.
 	lockGrace = 3 * time.Second
 )
 
@@ -75,8 +76,8 @@ func (d *desktop) read(ctx context.Context) (r Reading) {
 	return r
 }
 
-// readLock sets r.Locked if any service reports a lock. Simple lockers obey logind's request to lock, but report
-// neither the lock nor its end. So that request counts as a lock until the person is back at the keyboard.
+// readLock sets r.Locked if any service reports a lock. Simple screen lockers obey logind's request to lock, but report
+// neither the lock nor its end. So logind's request itself counts as a lock, until there is input again.
 func (d *desktop) readLock(r *Reading) {
 	locked, means := d.login.locked, []string(nil)
 	if d.login.session != "" {

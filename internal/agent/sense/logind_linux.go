@@ -39,7 +39,8 @@ func (l *logind) handle(s *dbus.Signal) {
 		l.close()
 	case s.Name == nameOwnerChanged && s.Sender == busName:
 		l.forget()
-	case s.Sender != l.owner: // any user of the computer can send a signal to this connection
+	case s.Sender != l.owner:
+		// Ignore a signal that is not from logind. Any user of the computer can send one to this connection.
 	case s.Name == loginManager+".PrepareForSleep":
 		l.sleepNotice = time.Time{}
 		if sleeping, _ := flag(s); sleeping {
@@ -78,8 +79,9 @@ func (l *logind) update(ctx context.Context, probe bool) {
 	}
 }
 
-// findSession looks up the person's session. For a process that the user's service manager has started, and that so
-// belongs to no session, logind resolves "auto" to the user's graphical session.
+// findSession looks up the person's login session, by XDG_SESSION_ID and then by the name "auto". A process that the
+// user's service manager has started belongs to no session, and for such a process logind resolves "auto" to the user's
+// graphical session.
 func (l *logind) findSession(ctx context.Context) {
 	for _, id := range []string{os.Getenv("XDG_SESSION_ID"), "auto"} {
 		if id != "" && l.call(ctx, loginName, pathOf(loginName), loginManager+".GetSession", &l.session, id) == nil {

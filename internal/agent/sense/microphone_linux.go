@@ -31,12 +31,12 @@ func (m *microphone) inUse() (bool, string) {
 		m.close()
 	}
 	cards := os.DirFS(m.cards)
-	devices, _ := fs.Glob(cards, "card*/pcm*c/sub*/status") // the pattern is valid
+	devices, _ := fs.Glob(cards, "card*/pcm*c/sub*/status") // Glob fails only for an invalid pattern
 	if len(devices) == 0 {
 		return false, ""
 	}
 	return slices.ContainsFunc(devices, func(name string) bool {
-		status, _ := fs.ReadFile(cards, name) // an unplugged device does not record
+		status, _ := fs.ReadFile(cards, name) // the read fails for an unplugged device, which is not recording
 		return bytes.Contains(status, []byte("state: RUNNING"))
 	}), "ALSA"
 }
@@ -58,7 +58,7 @@ func (m *microphone) connect() bool {
 	m.conn, m.server = conn, &proto.Client{Callback: func(any) {}}
 	m.server.SetTimeout(answerTimeout)
 	m.server.Open(conn)
-	config, _ := os.UserConfigDir() // without it the cookie is not found
+	config, _ := os.UserConfigDir() // after an error, reading the cookie fails below
 	cookie, err := os.ReadFile(cmp.Or(os.Getenv("PULSE_COOKIE"), filepath.Join(config, "pulse", "cookie")))
 	if err != nil {
 		cookie = make([]byte, 256) // PipeWire accepts any cookie

@@ -33,8 +33,8 @@ type Reading struct {
 	LoggedOut bool // the login session or its desktop has ended
 }
 
-// longestSleepNotice is how long an announced sleep counts while the agent keeps running. After that the announcement
-// of waking must have been lost.
+// longestSleepNotice is how long the agent believes the system's announcement that it is going to sleep. If the agent
+// is still running after that time, it must have missed the announcement of waking.
 const longestSleepNotice = time.Minute
 
 // Sensors reads one desktop. It is not safe for concurrent use.

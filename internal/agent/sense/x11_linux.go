@@ -11,8 +11,8 @@ import (
 	"github.com/jezek/xgb/xproto"
 )
 
-// x11 asks an X server for its idle time. The library has no timeouts, so each query runs in a goroutine, and a server
-// that hangs holds up only that one.
+// x11 asks an X server for its idle time. The library has no timeouts, so each query runs in a goroutine of its own,
+// and a server that hangs blocks only that goroutine.
 type x11 struct {
 	conn    *x11Conn       // nil while disconnected, and while a query has the connection
 	pending chan x11Answer // the answer of the running query; nil if there is none
@@ -79,7 +79,8 @@ func queryX11(conn *x11Conn, answers chan<- x11Answer) {
 		}
 		conn.root = xproto.Drawable(xproto.Setup(opened).DefaultScreen(opened).Root)
 	}
-	// Every client gets an event when the keyboard layout changes. Unread events would block the connection in the end.
+	// Discard the pending events. The server sends every client an event when the keyboard layout changes, and unread
+	// events would eventually block the connection.
 	for event, _ := conn.PollForEvent(); event != nil; {
 		event, _ = conn.PollForEvent()
 	}

@@ -62,8 +62,9 @@ type publication struct {
 	expires time.Time // when the calendar is written again even if it is unchanged
 }
 
-// newPublication returns the nearest of the merged entries that a node accepts in one calendar. Where it can, it
-// shares their memory, which is most of the connector's.
+// newPublication builds the calendar to publish from merged entries. It takes the earliest entries that have not ended,
+// as many as a node accepts in one calendar. It avoids copying the slice where it can, because entries take most of the
+// connector's memory.
 func newPublication(entries []client.Entry, now time.Time) *publication {
 	p := &publication{until: now.Add(horizon)}
 	ended := func(e client.Entry) bool { return !e.End.After(now) }
@@ -82,8 +83,8 @@ func newPublication(entries []client.Entry, now time.Time) *publication {
 	return p
 }
 
-// current reports whether p need not be replaced by next. Entries that have only left or entered the moving window are
-// no reason to replace it. A nil publication is never current.
+// current reports whether the published calendar p is still up to date, so that next need not be published. Entries
+// that differ only because the window has moved forward do not count as a change. A nil p is never up to date.
 func (p *publication) current(next *publication, now time.Time) bool {
 	if p == nil || !now.Before(p.expires) {
 		return false

@@ -23,17 +23,17 @@ const (
 	maxPause = time.Hour
 	// publishAttempts is how often a calendar is sent before it is left for the next round.
 	publishAttempts = 3
-	// throttledPart names the failure in the status while a service throttles all reads.
+	// throttledPart is the name under which the connector's status reports that the service throttles all reads.
 	throttledPart = "throttled by the service"
 )
 
 // state is what the connector remembers about one calendar.
 type state struct {
-	account        *Account     // the account that reading belongs to
+	account        *Account     // the account for which the reading field was fetched
 	reading        *Reading     // the last successful reading
 	published      *publication // what the node has; nil if that is unknown
 	missingSince   time.Time    // since when the source has denied that there is a calendar
-	throttledSince atomic.Int64 // used only for links
+	throttledSince atomic.Int64 // for a pasted link: since when its reads have been throttled, in Unix ns
 	throttled      bool         // the last read was throttled
 	removed        bool         // the last job removed the calendar of an account that has left the list
 	problem        string       // the text of the last reported problem
@@ -149,8 +149,9 @@ func (r *refresher) reject(ctx context.Context, j *job, it *item, err error) err
 	return err
 }
 
-// throttle pauses the reads after a server has throttled one. asked is the pause that the server wants, if any. It returns
-// err if the calendar has never been read or misses a whole interval, and otherwise nil.
+// throttle pauses the reads after a server has throttled one. asked is the pause that the server wants, if any. It
+// returns err if the calendar has never been read, or if the throttling will last for a whole refresh interval.
+// Otherwise it returns nil.
 func (r *refresher) throttle(j *job, it *item, asked time.Duration, err error) error {
 	now := time.Now()
 	since := r.throttledSince(it)
@@ -164,7 +165,9 @@ func (r *refresher) throttle(j *job, it *item, asked time.Duration, err error) e
 	it.state.throttled = true
 	long := lasted+wait >= r.settings.Interval
 	if long && it.id.link == "" {
-		r.env.Status.Fail(throttledPart, err) // Most people's reads now wait, so their own status says nothing.
+		// Report a failure of the whole connector. Most people's reads are now waiting and are not even tried, so their
+		// own status would not show the problem.
+		r.env.Status.Fail(throttledPart, err)
 	}
 	if long || it.state.reading == nil {
 		return err
@@ -172,8 +175,8 @@ func (r *refresher) throttle(j *job, it *item, asked time.Duration, err error) e
 	return nil
 }
 
-// throttledSince returns the Unix time in nanoseconds since which all reads have been throttled, or 0. Each link has its
-// own, and the accounts of a service share one.
+// throttledSince returns the variable that holds since when the item's reads have been throttled, in Unix nanoseconds,
+// or 0. Each pasted link has its own variable, and all accounts of a service share one.
 func (r *refresher) throttledSince(it *item) *atomic.Int64 {
 	if it.id.link != "" {
 		return &it.state.throttledSince

@@ -12,7 +12,7 @@ const (
 	maxJobs = 256
 	// firstReadGap is the longest time between the first reads of accounts that are added together.
 	firstReadGap = 20 * time.Millisecond
-	// removalLane is the lane of the jobs that remove a calendar. No host has this name.
+	// removalLane is the host name under which the jobs that remove a calendar are queued. No real host has this name.
 	removalLane = "/"
 )
 
@@ -25,7 +25,7 @@ type item struct {
 	account *Account  // nil after the account has left the list, until its calendar has been removed
 	due     time.Time // when the next job should start
 	index   int       // the position in the heap, or -1 while the item is in a job
-	spread  bool      // the item has been given its place in the interval
+	spread  bool      // the item has been given its random offset within the refresh interval; see nextDue
 	state   state     // belongs to the job while the item is in one
 }
 
@@ -134,7 +134,8 @@ func (s *schedule) nextJob() *job {
 	return j
 }
 
-// enqueue adds a job to its host's lane. A new calendar goes first, because somebody is waiting to see it.
+// enqueue adds a job to its host's queue. A calendar's first read goes to the front, because somebody is waiting to see
+// it.
 func (s *schedule) enqueue(j *job) {
 	l := s.lanes[j.host]
 	if l == nil {
@@ -153,7 +154,8 @@ func (s *schedule) finish(j *job, now time.Time) {
 	l := s.lanes[j.host]
 	l.running--
 	s.running--
-	// A link is throttled by itself. Otherwise one person's link could stop the reads of everybody else at that host.
+	// Pause the whole host only if the throttled read was not for a pasted link. Otherwise one person's link could stop
+	// the reads of everybody else at that host.
 	if j.items[0].id.link == "" && j.notBefore.After(l.pausedUntil) {
 		l.pausedUntil = j.notBefore
 	}
@@ -181,8 +183,8 @@ func (s *schedule) finish(j *job, now time.Time) {
 	}
 }
 
-// nextDue returns when the items of a finished job are due again. After its first read a calendar gets a random place in
-// the interval, which it then keeps.
+// nextDue returns when the items of a finished job are due again. After its first read, a calendar gets a random offset
+// within the refresh interval, which it then keeps. That spreads the reads evenly.
 func (s *schedule) nextDue(j *job, now time.Time) time.Time {
 	if !j.items[0].spread {
 		return now.Add(s.Interval - rand.N(s.Interval))

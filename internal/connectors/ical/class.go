@@ -85,7 +85,8 @@ func (e *event) classify(title string, who attendance) (Class, string) {
 		return OutOfOffice, "an out-of-office event of Google Calendar"
 	case strings.HasPrefix(description, focusDescription):
 		return Focus, "a focus time event of Google Calendar"
-	case !who.guests && slices.Contains(outOfOfficeTitles, title): // with guests it may announce a colleague's absence
+	case !who.guests && slices.Contains(outOfOfficeTitles, title):
+		// The title counts only without guests. An event with guests may announce a colleague's absence.
 		return OutOfOffice, "the title says out of office"
 	case !who.guests && slices.Contains(focusTitles, title):
 		return Focus, "the title says focus time"
@@ -124,7 +125,8 @@ func (r *reader) attendanceOf(e *event) attendance {
 		} else if len(r.Owners) > 0 {
 			a.guests = true
 		}
-		// Even if the owner's addresses are unknown, one of two different people is a guest.
+		// If the owner's addresses are unknown, two different participants still prove that there is a guest, because
+		// at most one of them is the owner.
 		if first == "" {
 			first = address
 		}

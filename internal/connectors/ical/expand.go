@@ -117,7 +117,9 @@ func (x expansion) offsets() []int64 {
 	offsets := []int64{0}
 	for _, part := range x.clockParts() {
 		if x.frequency > rrule.DAILY && part.unit >= periodSeconds[x.frequency] {
-			continue // this part limits the periods; see nextAllowed
+			// A part whose unit is at least as long as the period adds no times. It only excludes periods; see
+			// nextAllowed.
+			continue
 		}
 		if len(part.values) == 0 {
 			part.values = []int{part.valueAt(x.start)}
@@ -134,8 +136,8 @@ func (x expansion) offsets() []int64 {
 	return offsets
 }
 
-// nextAllowed applies to periods shorter than a day. It returns wall if the rule allows the period that begins then,
-// and otherwise the end of the day, hour, minute or second that the rule excludes.
+// nextAllowed applies to rules that repeat hourly or more often. If the rule allows the period that begins at wall, it
+// returns wall. Otherwise it returns the end of the day, hour, minute or second that the rule excludes.
 func (r *rule) nextAllowed(wall int64, dayMatches bool) int64 {
 	if !dayMatches {
 		return startOfDay(wall) + day

@@ -29,7 +29,8 @@ func (r *reader) shapeOf(e *event, p period, floating zone) shape {
 	return s
 }
 
-// addMaster adds the instances of a master that are neither excluded nor overridden.
+// addMaster adds the instances of a master, the event that defines a series, except those that are excluded or
+// overridden.
 func (s *series) addMaster(master *event, segments []segment) error {
 	if !master.start.valid {
 		return nil
@@ -116,7 +117,8 @@ func (s *series) addDate(part segment, date period, usual shape) {
 	}
 	instant := instantOf(wall, s.zone)
 	if key := s.keyOf(s.master, date.start); !key.isDay && key.time != instant {
-		// The date is in the second pass of an hour that the series' zone repeats, which a wall time cannot express.
+		// This time falls into the second occurrence of an hour that the series' zone repeats when its clocks go back.
+		// A wall time would mean the first occurrence, so use a fixed offset.
 		instant, usual.zone = key.time, fixedZone(wall-key.time)
 	}
 	s.addInstance(part, wall, instant, usual)
@@ -143,8 +145,8 @@ func (s *series) lastWall(r *rule) int64 {
 	return wallOf(r.until.wall, s.zone)
 }
 
-// addInstance adds the instance with an original start, given as a wall time and as an instant, if it belongs to the
-// segment and nothing replaces it.
+// addInstance adds one instance of the series, given its original start both as a wall time and as an instant. It skips
+// an instance that lies outside the segment, was already added, or is excluded or overridden.
 func (s *series) addInstance(part segment, wall, instant int64, sh shape) {
 	if wall < part.from || wall >= part.to {
 		return
@@ -172,7 +174,7 @@ func (s *series) emit(e *event, wall int64, sh shape) {
 		return
 	}
 	if len(s.result.Occurrences) > s.limit {
-		s.budget.series = -1 // ends the expansion
+		s.budget.series = -1 // an exhausted budget ends the expansion of the series
 		return
 	}
 	o := s.describe(e)

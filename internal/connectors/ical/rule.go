@@ -22,7 +22,8 @@ type rule struct {
 	positions                          []int // BYSETPOS
 }
 
-// weekday is an item of BYDAY, such as -1SU. day is an index of weekdayNames, and nth is 0 for every such day.
+// weekday is an item of BYDAY, such as -1SU for the last Sunday. day is an index of weekdayNames. nth is the number
+// before the name, or 0 if the item means every such weekday.
 type weekday struct{ day, nth int }
 
 var weekdayNames = []string{"MO", "TU", "WE", "TH", "FR", "SA", "SU"}
@@ -97,7 +98,8 @@ func (r *rule) set(name, value string) (known, valid bool) {
 	return true, valid
 }
 
-// parseNumber reads a number from least to most. A range with negative numbers counts from both ends, and excludes 0.
+// parseNumber reads a number from least to most. If least is not 0, then 0 is invalid: in such ranges 1 is the first
+// item and -1 the last.
 func parseNumber(text string, least, most int) (int, bool) {
 	text, negative := strings.CutPrefix(text, "-")
 	n, ok := digits(strings.TrimPrefix(text, "+"))

@@ -46,9 +46,10 @@ func newRuleDays(r *rule, start time.Time) ruleDays {
 	return ruleDays{options: o}
 }
 
-// libraryWeekdays converts BYDAY, and avoids two faults of the library. It intersects plain and numbered weekdays
-// instead of joining them, so in a mixed list the plain ones are numbered. It also panics on a number that no month
-// reaches, so those are left out.
+// libraryWeekdays converts BYDAY for rrule-go, and works around two of its faults. Given both plain weekdays (MO) and
+// numbered ones (2TU), the library returns their intersection instead of their union. So in a mixed list each plain
+// weekday is written as numbered ones. The library also panics on a number that no month reaches, so such items are
+// left out.
 func (r *rule) libraryWeekdays() []rrule.Weekday {
 	numbered := r.frequency <= rrule.MONTHLY && slices.ContainsFunc(r.weekdays, func(d weekday) bool { return d.nth != 0 })
 	most := 5
@@ -98,7 +99,8 @@ func (d *ruleDays) load(t time.Time, b *budget) {
 	if t.Year() < 1 || choices == 0 {
 		return
 	}
-	o.Dtstart = asTime(d.from + 1) // the library takes the first second of the year 1 for a missing start
+	// Start one second late, because the library mistakes the first second of the year 1 for an unset start.
+	o.Dtstart = asTime(d.from + 1)
 	library, err := rrule.NewRRule(o)
 	if err != nil {
 		return // not reached: parseRule checks the same ranges

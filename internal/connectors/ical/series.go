@@ -107,7 +107,8 @@ func (r *reader) clearlyOutside(e *event) bool {
 	return len(e.rules)+len(e.dates) == 0 && (max(e.start.wall, end) < r.from-2*day || min(e.start.wall, end) > r.to+day)
 }
 
-// series expands the events with one UID: a master, and overrides that replace some of its instances.
+// series expands the events that share one UID. The master event defines the recurrence, and each other event overrides
+// one of its instances.
 type series struct {
 	*reader
 	limit int // the length of result.Occurrences beyond which the series is skipped
@@ -150,8 +151,9 @@ func (s *series) add(events []*event) error {
 		}
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(s.overrides), func(a, b instanceKey) int { return s.overrides[a].line - s.overrides[b].line }) {
-		// Some programs exclude an instance because they have moved it. Others exclude it to delete it, and leave the
-		// override behind. Only in the second case is the master the later revision.
+		// An instance can be both excluded and overridden. Some programs exclude an instance because they have moved
+		// it. Others exclude it to delete it, and leave the override behind. Only after a deletion does the master have
+		// a higher SEQUENCE than the override.
 		e := s.overrides[key]
 		if deleted := s.excluded[key] && s.master.sequence > e.sequence; !deleted && !s.clearlyOutside(e) {
 			s.emit(e, e.start.wall, s.shapeOf(e, e.period, s.floatingZone(e)))

@@ -126,7 +126,9 @@ func (o observance) onsets(from, to int64, b *budget) []int64 {
 	for _, r := range o.rules {
 		x := expansion{rule: r, start: o.start.wall, to: to + day, budget: b}
 		if r.until.valid {
-			x.to = min(x.to, r.until.wall+day) // programs disagree about the zone of UNTIL, and changes are months apart
+			// Allow a day beyond UNTIL, because programs disagree about its time zone. That is harmless, since clock
+			// changes are months apart.
+			x.to = min(x.to, r.until.wall+day)
 		}
 		x.from = x.start
 		if r.count == 0 {

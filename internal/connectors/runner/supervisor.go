@@ -39,7 +39,7 @@ type supervisor struct {
 	log *slog.Logger
 
 	current  atomic.Pointer[run]
-	crash    connectors.Status // has a failure from the end of a run until a later run is stable
+	crash    connectors.Status // holds a failure from when a run ends until a later run has lasted for stableAfter
 	reported atomic.Bool       // a node has accepted the last report
 
 	restarts, panics prometheus.Counter
@@ -166,7 +166,7 @@ func (s *supervisor) keepReporting(ctx context.Context) {
 	last.Stopped, last.ProblemsTag, last.Problems = true, "", nil
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
 	defer cancel()
-	_ = s.cfg.API.Connectors().Report(ctx, s.Name, last) // without this report the process is shown as silent
+	_ = s.cfg.API.Connectors().Report(ctx, s.Name, last) // if this report is lost, the process is shown as silent instead of stopped
 }
 
 func (s *supervisor) logChange(before, now *client.ConnectorReport) {

@@ -81,8 +81,8 @@ func (p prefix) cut(n number) (string, bool) {
 // numberPlan derives extensions from the phone numbers of a directory.
 type numberPlan []prefix
 
-// extension returns the extension in a directory's phone field, or "" if there is none. Of several numbers the first with
-// an extension counts.
+// extension returns the extension in a directory's phone field, or "" if there is none. If the field has several
+// numbers, the first one that has an extension is used.
 func (plan numberPlan) extension(phone string) string {
 	for _, text := range numberSeparator.Split(extensionJoint.ReplaceAllString(phone, " $1"), -1) {
 		if extension := plan.extensionOfNumber(strings.TrimSpace(text)); extension != "" {
@@ -100,7 +100,8 @@ func (plan numberPlan) extensionOfNumber(text string) string {
 		if len(plan) == 0 || digitsOf(m[1]) == "" {
 			return m[2]
 		}
-		// The main number may be that of another office, whose extensions are not those of this telephone system.
+		// The number before the extension must be one of this telephone system's. It could be another office's, whose
+		// extensions mean something else.
 		if p, _, ours := plan.match(parseNumber(m[1])); ours {
 			return p.replacement + m[2]
 		}

@@ -12,11 +12,12 @@ import (
 
 const (
 	publishers = 8 // concurrent requests to the nodes
-	// minExtension is how much longer a call must last to be published again. It keeps a talkative server from using up the
-	// user's publish rate.
+	// minExtension is how much later a call's expiry must have become before the call is published again. It keeps a
+	// server that sends many notifications from using up the user's publish rate.
 	minExtension = 15 * time.Second
-	// minDuration is the least time that must remain of a call to publish it. A shorter one could cut short the call that a
-	// second process has published, before that process renews it.
+	// minDuration is the least time that must remain until a call's expiry for the call to be published. If a second
+	// process runs the same connector, a shorter duration could end the call that it has published before it renews
+	// that call.
 	minDuration = subscriber.CallLifetime - subscriber.CallCheck
 	retryDelay  = time.Second
 )

@@ -112,7 +112,8 @@ func (r *run) replaceRoster(now time.Time, next roster) {
 	for user, err := range next.unwatched {
 		r.env.Status.Report(user, "", err)
 	}
-	// An extension that has changed its owner gets a new subscription, which tells its calls and problems anew.
+	// Watch only the unchanged extensions first, and then all. An extension that has changed its owner so gets a new
+	// subscription, which reports its calls and problems afresh.
 	r.subscriber.Watch(now, kept)
 	r.subscriber.Watch(now, next.extensions())
 	r.roster = next
@@ -208,9 +209,9 @@ func asError(text string) error {
 type session struct {
 	run      *run
 	link     *link.Link
-	ctx      context.Context // of the requests
+	ctx      context.Context // the context of the session's requests
 	cancel   context.CancelCauseFunc
-	requests sync.WaitGroup // at most as many as the subscriber lets be in flight
+	requests sync.WaitGroup // the running requests; the subscriber limits how many there are
 }
 
 // serve sends the subscriber's requests until ctx is done or the link must be replaced. If leaving is set, it also returns

@@ -62,8 +62,9 @@ func objectGUID(cell string) string {
 }
 
 var (
-	// formula matches where a spreadsheet could begin a formula. That includes the text after a separator, because a
-	// spreadsheet that expects the other separator splits cells there.
+	// formula matches the places where a spreadsheet could see the start of a formula: the start of a cell, and the
+	// text after a comma or semicolon. A spreadsheet that expects a different separator than the file has would begin a
+	// new cell there.
 	formula        = regexp.MustCompile(`(^|[;,])('*[\s"]*[=+@-])`)
 	guardedFormula = regexp.MustCompile(`(^|[;,])'('*[\s"]*[=+@-])`)
 	// number matches text that a spreadsheet would turn into a number, a date or a time.

@@ -18,16 +18,18 @@ type Import struct {
 	Change      directory.Change
 	Managed     int                // people in the file who are left as they are, because SCIM or LDAP provides them
 	Deactivated int                // people who are active so far and inactive in the file
-	KeptOut     directory.Mentions // deactivated people of whom the file does not say whether they are active
+	KeptOut     directory.Mentions // people who stay deactivated because the file does not say whether they are active
 	Missing     []directory.Person // people from earlier files who are not in this one
 
 	file    *File
 	before  *directory.Snapshot
-	numbers []int                    // the file's row number for each entry of Change.People
-	present map[presence.UserID]bool // the users that the file names, and the former users of entries that it moves
-	members map[string]*roster       // by group id
-	order   []string                 // the ids of the groups in members, in order of appearance
-	ids     map[string]string        // group ids by name
+	numbers []int // the file's row number for each entry of Change.People
+	// present holds the users that the file names. If a row gives an existing entry a new user id, it holds the old id
+	// too.
+	present map[presence.UserID]bool
+	members map[string]*roster // by group id
+	order   []string           // the ids of the groups in members, in order of appearance
+	ids     map[string]string  // group ids by name
 }
 
 // roster collects the changes to one group.
@@ -37,8 +39,9 @@ type roster struct {
 	gone int    // members whose entries are removed or moved
 }
 
-// Import compares the file with the directory. A field for which the file has no column keeps its value. If
-// maxRemovals is not 0, the change removes the missing people as leavers, or Import fails if there are more of them.
+// Import compares the file with the directory. A field for which the file has no column keeps its value. If maxRemovals
+// is not 0, the change also removes the people whom an earlier file listed and this one does not. Import fails if there
+// are more than maxRemovals of those.
 func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 	m := &Import{file: f, before: s, present: map[presence.UserID]bool{}, members: map[string]*roster{}, ids: map[string]string{}}
 	for i := range f.rows {
@@ -72,7 +75,9 @@ func (m *Import) addRow(one *row) {
 	old, exists := m.before.Person(p.User)
 	if exists && old.Source.Listed() && old.Source != directory.CSV {
 		m.Managed++
-		m.present[one.person.User] = true // an earlier file may have listed the address in the row's own letter case
+		// p.User may come from another letter case of the row's address. Mark the row's own spelling as present too,
+		// because an earlier file may have created an entry for it.
+		m.present[one.person.User] = true
 		return
 	}
 	if !one.stated {
@@ -83,7 +88,9 @@ func (m *Import) addRow(one *row) {
 		return
 	}
 	if former, ok := m.before.BySourceID(directory.CSV, p.SourceID); ok && old.Source != directory.CSV {
-		old, exists = former, true // the directory moves this entry to the row's user
+		// An earlier file listed the same person under a different user id. Treat that entry as the old one, because
+		// the directory will move it to this row's user id.
+		old, exists = former, true
 	}
 	if exists {
 		m.file.columns.keepOthers(&p, &old)
@@ -102,8 +109,9 @@ func (m *Import) addRow(one *row) {
 	}
 }
 
-// isUnedited reports whether a row of an export, read as p, says what the stored entry says. An export also has the
-// people whom no source lists, and importing it must not make them listed.
+// isUnedited reports whether p, read from a row of an exported file, equals the stored entry. An export also contains
+// people who are known only from their sign-in. Importing such a row unchanged must not turn the person into a CSV
+// entry.
 func (m *Import) isUnedited(one *row, p directory.Person, old *directory.Person) bool {
 	m.file.columns.keepOthers(&p, old)
 	p.Source = old.Source
@@ -111,8 +119,9 @@ func (m *Import) isUnedited(one *row, p directory.Person, old *directory.Person)
 	return (len(one.groups) == 0 || !m.file.columns.groupsByColumn) && slices.EqualFunc(exportRow(p, nil), exportRow(*old, nil), same)
 }
 
-// sourceID returns the key by which a later file finds the entry, even if another column then names the user. An id
-// counts only if it is a GUID, because every spreadsheet numbers its rows from 1.
+// sourceID returns the key by which a later file finds the entry, even if that file names the user by another column.
+// The id column is used only if it holds a GUID. Plain numbers are not unique, because every spreadsheet numbers its
+// rows from 1.
 func sourceID(one *row) string {
 	if id, ok := presence.GUIDText(one.person.ExternalID); ok {
 		return id
@@ -123,9 +132,9 @@ func sourceID(one *row) string {
 	return strings.ToLower(one.person.UserName)
 }
 
-// spelling returns the user of a row. An id is derived from a mail address in its exact letter case, but files and
-// tokens often differ in case. So a user who has signed in with the same address in another case is preferred. That
-// spelling is returned too, to be kept in the entry for the next import.
+// spelling returns the user of a row. A user id is derived from a mail address in its exact letter case, but files and
+// tokens often differ in case. So if somebody has signed in with the same address in another case, that user is
+// preferred. letters is then that spelling of the address, which the entry keeps for the next import.
 func (m *Import) spelling(one *row) (u presence.UserID, letters string) {
 	if !strings.Contains(one.name, "@") {
 		return one.person.User, ""

@@ -220,7 +220,9 @@ func (c *columns) userColumn(o *Options) (int, error) {
 		candidates = append(candidates, fieldMail, fieldUserName)
 	case "upn":
 		keys = append(keys, "userprincipalname")
-	case "uid": // Okta's id, but a login name in an export from LDAP
+	case "uid":
+		// The claim uid is Okta's user id, but a column uid from LDAP holds a login name. So do not pick a column by
+		// this header.
 		keys = keys[:1]
 	}
 	for _, key := range keys {

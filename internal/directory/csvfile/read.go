@@ -194,7 +194,8 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 		value = firstOf(value)
 		err = checkNotRounded(value)
 	}
-	if value = strings.Clone(norm.NFC.String(value)); f.text != nil { // a clone does not keep the whole row in memory
+	// Clone the value, so that it does not keep the whole row in memory.
+	if value = strings.Clone(norm.NFC.String(value)); f.text != nil {
 		*f.text(&one.person) = value
 	}
 	if r.examples[f.name] == "" {
@@ -287,7 +288,8 @@ func (r *reader) readGroups() {
 	}
 }
 
-// maxSpellings limits the distinct group names in a file. It exceeds MaxGroups, since several may name one group.
+// maxSpellings limits the distinct group names in a file. It exceeds MaxGroups, because one group may be spelled in
+// several ways.
 const maxSpellings = 2 * directory.MaxGroups
 
 // cleanGroups validates and normalises group names in place. The map caches the results for names seen earlier.

@@ -48,7 +48,8 @@ func decode(data []byte) (text []byte, encoding string, err error) {
 	if !utf8.Valid(text) {
 		text, encoding = fromWindows1252(text), "Windows-1252"
 	}
-	if bytes.Count(text, []byte("\r")) > 2*bytes.Count(text, []byte("\n")) { // the line ends of Excel for Mac
+	// Excel for Mac ends lines with a carriage return alone.
+	if bytes.Count(text, []byte("\r")) > 2*bytes.Count(text, []byte("\n")) {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	}
 	number := 0

@@ -53,7 +53,8 @@ func exportRow(p directory.Person, groups []directory.Group) []string {
 	slices.Sort(names)
 	list := strings.Join(names, "; ")
 	if len(names) == 1 && strings.Contains(list, ",") {
-		list += ";" // tells Read that the comma is part of the name
+		// With a semicolon in the column, Read does not split at commas, so a comma stays part of the group's name.
+		list += ";"
 	}
 	active := "yes"
 	if p.Inactive {

@@ -9,11 +9,11 @@ import (
 	"rollcall/internal/health"
 )
 
-// windowSamples is the number of samples of which the oldest is at least a minute old.
+// windowSamples is how many samples must be kept for the oldest to be at least a minute old.
 const windowSamples = int(time.Minute/SampleEvery) + 1
 
-// window holds the last samples of a histogram that counts since the node's start, the oldest first. What the histogram
-// has gained since the oldest sample is recent.
+// window holds the last samples of a cumulative histogram, the oldest first. Subtracting the oldest sample from the
+// current histogram gives the recent observations.
 type window []*dto.Histogram
 
 func (w *window) add(sample *dto.Histogram) {
@@ -21,7 +21,7 @@ func (w *window) add(sample *dto.Histogram) {
 	*w = (*w)[max(len(*w)-windowSamples, 0):]
 }
 
-// latency describes the observations that now has in addition to the oldest sample.
+// latency summarises the recent observations: those that are in the histogram now but not in the oldest sample.
 func (w window) latency(now *dto.Histogram) health.Latency {
 	var before *dto.Histogram
 	if len(w) > 0 {

@@ -121,7 +121,8 @@ func (s *source) discover(ctx context.Context, path string) (home, error) {
 	}
 	p := resources[0].properties
 	h := home{path: path}
-	// Only a principal is asked for its home. At other addresses a server may name the home of the service account.
+	// Ask for the calendar home only if the path is a principal, WebDAV's resource for a person. At other paths a
+	// server may answer with the home of the service account.
 	if p.Type.Principal == nil {
 		return h, nil
 	}
@@ -180,7 +181,7 @@ func (p *properties) counts(owner string) bool {
 // query passes a calendar's events in the window to reader. It returns the number of resources that are unreadable.
 func (s *source) query(ctx context.Context, path string, w calendars.Window, reader *calendars.Reader) (unreadable int, err error) {
 	const layout = "20060102T150405Z"
-	// The server may place dates in another zone than the person's, so the range has a day to spare.
+	// The server may interpret all-day dates in a different time zone than the person's, so ask for one more day.
 	body := fmt.Sprintf(queryRequest, w.From.UTC().Format(layout), w.To.Add(24*time.Hour).UTC().Format(layout))
 	resources, err := s.multistatus(ctx, "REPORT", path, "1", body)
 	if err != nil {

@@ -30,7 +30,8 @@ type freeBusy struct {
 
 func (s *source) Fetch(ctx context.Context, w calendars.Window, requests []calendars.Request) []calendars.Result {
 	results := make([]calendars.Result, len(requests))
-	// An error in shared concerns the service, not one person. The remaining people then get it without a request.
+	// shared is an error of the service as a whole, not of one person. Once it is set, all remaining people get that
+	// error without a further request.
 	answers, shared := s.query(ctx, w, requests)
 	for i, r := range requests {
 		if shared != nil {
@@ -83,7 +84,7 @@ func (s *source) read(ctx context.Context, w calendars.Window, address string, a
 		}
 		reading.Entries = entries
 	}
-	// Google counts status events as busy, although they are no meetings.
+	// Google's busy periods include out-of-office and focus time, which are not meetings. Cut those out.
 	busy := answer.Busy
 	for _, e := range reading.Entries {
 		busy = without(busy, e)

@@ -47,7 +47,7 @@ func (c *Connector) Check() error {
 	if _, err := remote.ParseServiceURL(c.APIURL); err != nil {
 		errs = append(errs, connectors.Invalid("api-url", "%w", err))
 	}
-	// A file that is missing or unreadable is reported with all other secret files.
+	// A read error is ignored here, because the common check of all secret files reports it.
 	if text, err := c.KeyFile.Read(); err == nil {
 		if _, err := parseKey(text); err != nil {
 			errs = append(errs, connectors.Invalid("key-file", "%w", err))
@@ -76,7 +76,7 @@ type source struct {
 
 	mu        sync.Mutex
 	personal  map[string]*remote.Token // for the events of one person, by address
-	forgetsAt time.Time                // when personal is emptied, so that it does not keep people who have left
+	forgetsAt time.Time                // when the personal map is next emptied, to drop the tokens of people who have left
 }
 
 func (c *Connector) newSource() *source {

@@ -99,7 +99,8 @@ func (s *source) Fetch(ctx context.Context, w calendars.Window, requests []calen
 	if errors.Is(err, outbound.ErrPrivate) {
 		err = errPrivate
 	} else if _, ok := errors.AsType[*remote.RequestError](err); ok {
-		err = errors.New(err.Error()) // The wrapped cause would be logged, and names the link's host.
+		// Keep only the text. The wrapped cause names the link's host, and would be logged.
+		err = errors.New(err.Error())
 	}
 	return []calendars.Result{{Reading: reading, Err: err}}
 }
@@ -147,7 +148,8 @@ func versionOf(header http.Header, body []byte) version {
 	if tag := header.Get("ETag"); tag != "" {
 		v.header, v.value = "If-None-Match", tag
 	} else if modified := header.Get("Last-Modified"); modified != "" && modified != header.Get("Date") {
-		// A calendar that was modified in the second of the answer could change again and keep that time.
+		// Last-Modified has a resolution of one second. Use it only if it is not the time of this answer, because the
+		// calendar could change again within that second.
 		v.header, v.value = "If-Modified-Since", modified
 	}
 	return v

@@ -31,8 +31,8 @@ const errNoMailbox = calendars.NoCalendarError("Microsoft 365 has no mailbox wit
 
 var errOmitted = errors.New("the answer of Microsoft 365 omits this person")
 
-// Fetch asks for the schedules of a batch. The request must be addressed to some mailbox. It uses that of the first
-// person, which spreads the load, because Graph throttles each mailbox separately.
+// Fetch asks for the schedules of a batch of people. Graph requires the request to be addressed to some mailbox. Fetch
+// uses the first person's, which spreads the load, because Graph throttles each mailbox separately.
 func (s *source) Fetch(ctx context.Context, w calendars.Window, requests []calendars.Request) []calendars.Result {
 	results := map[string]calendars.Result{} // by address in lower case
 	var open []string
@@ -71,7 +71,8 @@ func (s *source) Fetch(ctx context.Context, w calendars.Window, requests []calen
 		if !ok {
 			result.Err = cmp.Or(failure, errOmitted)
 		} else if result.Reading != nil {
-			own := *result.Reading // Two people may have the same address.
+			// Give each request its own copy of the reading, because two people may have the same address.
+			own := *result.Reading
 			own.Entries, result.Reading = slices.Clone(own.Entries), &own
 		}
 		out[i] = result
@@ -91,7 +92,8 @@ func (s *source) getSchedule(ctx context.Context, mailbox string, addresses []st
 		"schedules": addresses,
 		"startTime": dateTime{w.From.UTC().Format(timeLayout), "UTC"},
 		"endTime":   dateTime{w.To.UTC().Format(timeLayout), "UTC"},
-		// The availability view is not used. The longest slots keep it short.
+		// The connector does not use the availability view in the answer. The longest possible interval, a day, keeps
+		// that view short.
 		"availabilityViewInterval": 1440,
 	}
 	var answer struct{ Value []schedule }

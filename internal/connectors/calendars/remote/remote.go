@@ -137,7 +137,7 @@ func ParseServiceURL(text string) (*url.URL, error) {
 	if err != nil || u.Hostname() == "" {
 		return nil, errors.New("is not a URL such as https://example.com/path")
 	}
-	ip, _ := netip.ParseAddr(u.Hostname()) // The zero address of a host name is not a loopback address.
+	ip, _ := netip.ParseAddr(u.Hostname()) // for a host name, ip is the zero address, which is not loopback
 	switch loopback := ip.IsLoopback() || strings.EqualFold(u.Hostname(), "localhost"); {
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
 		return nil, errors.New("must not have a name and password, a query or a fragment")

@@ -38,7 +38,7 @@ type TokenError struct{ Err error }
 func (e *TokenError) Error() string { return "the connector could not sign in: " + e.Err.Error() }
 func (e *TokenError) Unwrap() error { return e.Err }
 
-// get returns a valid token other than refused.
+// get returns a valid token. If the cached token is the one given as refused, it fetches a new one.
 func (t *Token) get(ctx context.Context, c *Client, refused *oauth2.Token) (*oauth2.Token, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

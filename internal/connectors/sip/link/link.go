@@ -69,7 +69,7 @@ func Dial(ctx context.Context, cfg Config) (*Link, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if cfg.Transport == "udp" {
-		_ = conn.Close() // it has only selected the local address
+		_ = conn.Close() // conn was dialled only to find out the local address
 		err = l.openSocket(ctx)
 	} else {
 		err = l.adopt(conn)
@@ -169,7 +169,7 @@ func (l *Link) exchange(ctx context.Context, req *sip.Request) *sip.Response {
 	if err != nil {
 		return nil
 	}
-	l.conn.Ref(1) // the transaction releases it
+	l.conn.Ref(1) // take a reference to the connection, which the transaction releases when it ends
 	tx := sip.NewClientTx(key, req, l.conn, sip.DefaultLogger())
 	l.mu.Lock()
 	l.transactions[key] = tx
@@ -202,7 +202,7 @@ func (l *Link) receive(msg sip.Message) {
 	defer l.cfg.Panics.One("handling a SIP message")
 	switch msg := msg.(type) {
 	case *sip.Response:
-		key, _ := sip.ClientTxKeyMake(msg) // no transaction has the empty key of a malformed response
+		key, _ := sip.ClientTxKeyMake(msg) // a malformed response gives an empty key, which matches no transaction
 		l.mu.Lock()
 		tx := l.transactions[key]
 		l.mu.Unlock()
@@ -215,7 +215,7 @@ func (l *Link) receive(msg sip.Message) {
 }
 
 func (l *Link) answer(req *sip.Request) {
-	l.mu.Lock() // waits for Dial
+	l.mu.Lock() // Dial holds the lock until l.conn is set
 	conn := l.conn
 	l.mu.Unlock()
 	if conn == nil || req.IsAck() {
@@ -226,7 +226,9 @@ func (l *Link) answer(req *sip.Request) {
 	if status == sip.StatusMethodNotAllowed {
 		res.AppendHeader(sip.NewHeader("Allow", "NOTIFY, OPTIONS"))
 	}
-	_ = conn.WriteMsg(res) // the server repeats a request over UDP, and a failed stream reports its end
+	// An error is ignored. Over UDP the server repeats its request, and a failed TCP or TLS connection is reported
+	// through Closed.
+	_ = conn.WriteMsg(res)
 }
 
 const statusBadEvent = 489
@@ -276,7 +278,8 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// singleListener hands one established connection to sipgo. A connection that sipgo dials itself cannot be observed.
+// singleListener hands one established connection to sipgo. The link dials the connection itself, because it could not
+// notice the end of one that sipgo has dialled.
 type singleListener struct {
 	conn     net.Conn
 	accepted bool

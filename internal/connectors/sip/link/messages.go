@@ -178,6 +178,6 @@ func parameters(text string) (value string, params map[string]string) {
 // seconds reads the number at the start of a text such as "120 (maintenance)". It returns 0 if there is none.
 func seconds(text string) time.Duration {
 	digits := text[:len(text)-len(strings.TrimLeft(text, "0123456789"))]
-	n, _ := strconv.ParseUint(digits, 10, 32) // the largest value after an overflow
+	n, _ := strconv.ParseUint(digits, 10, 32) // on overflow, ParseUint returns the largest value
 	return time.Duration(n) * time.Second
 }

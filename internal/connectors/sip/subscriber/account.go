@@ -12,8 +12,8 @@ const (
 
 // account tracks whether the server accepts the user name and password.
 type account struct {
-	trusted     bool // they were accepted last time, so several requests may be in flight
-	strikes     int  // consecutive refusals
+	trusted     bool // the last request's user name and password were accepted, so several requests may be in flight
+	strikes     int  // how many times in a row the server has refused the user name and password
 	pausedUntil time.Time
 }
 

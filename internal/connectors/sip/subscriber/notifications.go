@@ -68,8 +68,9 @@ type order struct {
 	doubted    bool // a renewal is needed
 }
 
-// renew is called for each SUBSCRIBE. After a doubt the next notification is believed whatever its numbers are, because a
-// server that has restarted may count from an earlier value.
+// renew is called for each SUBSCRIBE. If a notification was late or lost, it forgets the last CSeq and version, so that
+// the next notification is accepted whatever its numbers are. A server that has restarted may count from an earlier
+// value.
 func (o *order) renew() {
 	if o.doubted {
 		*o = order{}

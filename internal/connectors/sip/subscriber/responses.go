@@ -96,8 +96,9 @@ func (s *Subscriber) answered(now time.Time, l *line, res Response) {
 	}
 }
 
-// refused handles a response that may mean a wrong password. Some servers answer that with 403, and others use 403 for an
-// extension that the account may not watch. The renewal of a working subscription tells the two apart.
+// refused handles a response that may mean a wrong password. Status 403 is ambiguous: some servers send it for a wrong
+// password, and others for an extension that the account may not watch. To tell which it is, refused has a working
+// subscription renewed at once.
 func (s *Subscriber) refused(now time.Time, l *line, res Response) {
 	if !now.Before(s.account.pausedUntil) {
 		s.account.refused(now, l.dialog.strikes)
@@ -125,8 +126,8 @@ func (s *Subscriber) unanswered(now time.Time, l *line) {
 	s.out.Reconnect = true
 }
 
-// lost handles a renewal that the server did not know or did not answer. One lost subscription is replaced, and another is
-// checked at once. If that is lost too, all are presumed lost.
+// lost handles a renewal that the server did not know or did not answer. It replaces that subscription, and has another
+// one checked at once. If the second is lost too, all subscriptions are presumed lost.
 func (s *Subscriber) lost(now time.Time, l *line) {
 	if !l.removed {
 		s.out.Reconnect = s.out.Reconnect || now.Sub(s.lostAt) <= ResponseTimeout+time.Second

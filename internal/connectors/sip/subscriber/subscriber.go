@@ -57,7 +57,7 @@ type line struct {
 	extension string
 	dialog    *dialog // nil between two subscriptions
 	calls     calls
-	failures  int // since the last successful renewal
+	failures  int // failed attempts since the last successful renewal
 	problem   string
 	removed   bool
 
@@ -68,7 +68,7 @@ type line struct {
 
 // dialog is one subscription at the server.
 type dialog struct {
-	request   Request // the latest one
+	request   Request // the latest SUBSCRIBE request
 	peer      Peer
 	inFlight  bool
 	attempts  int // how often the latest request was repeated after a challenge or a 423 response
@@ -191,7 +191,8 @@ func (s *Subscriber) serve(now time.Time, l *line) {
 	case d == nil:
 		d = &dialog{request: Request{Extension: l.extension, CallID: s.newID(), LocalTag: s.newID()}}
 		l.dialog, s.dialogs[d.request.CallID] = d, l
-		// A caller that is a little late may catch up, so that the rate does not depend on its timer.
+		// If Step is called a little late, several subscriptions may start at once to catch up. So their rate does not
+		// depend on the precision of the caller's timer.
 		s.nextStart = later(s.nextStart, now.Add(-maxInFlight*startInterval)).Add(startInterval)
 	case d.request.Expires == 0:
 		s.restart(l, now)
@@ -270,8 +271,8 @@ func backoff(failures int) time.Duration {
 	return min(time.Second<<min(failures, 10), maxBackoff)
 }
 
-// restart forgets a line's dialog, and plans a new subscription for the given time. The server drops the old one when its
-// next NOTIFY is refused.
+// restart forgets a line's subscription, and plans a new one for the given time. The server drops the old subscription
+// when its next NOTIFY is refused.
 func (s *Subscriber) restart(l *line, at time.Time) {
 	d := l.dialog
 	if d.inFlight {
