@@ -77,10 +77,12 @@ func (s *Store) FeedArrived(ctx context.Context, t presence.TenantID, after uint
 // FeedEnds returns the newest entry of each origin in a shard.
 func (s *Store) FeedEnds(number uint16) []FeedEnd { return s.feed.Ends(number) }
 
-// FeedMark returns a position in this node's log up to which every change is on the disk and counted by Root.
+// FeedMark returns a position in this node's log up to which every change is on the disk and included in the shards'
+// digests (see Root).
 func (s *Store) FeedMark() uint64 { return s.feed.Mark() }
 
-// FeedHolds tells the store which shards this node holds (by default all). FeedComplete applies only to those.
+// FeedHolds tells the store which shards this node holds (by default all). What FeedComplete records applies only to
+// those shards.
 func (s *Store) FeedHolds(shards shard.Set) { s.feed.Holds(shards) }
 
 // FeedComplete records that this store has every change of its shards that another node had logged up to mark. Tokens

@@ -100,7 +100,8 @@ func Open(cfg Config) (*Store, error) {
 	cfg.defaults()
 	s := &Store{cfg: cfg, failure: datadir.NewFailure(cfg.Fatal), metrics: newMetrics(cfg.Registerer), firstUser: cfg.FirstUser}
 	s.closing, s.stop = context.WithCancel(context.Background())
-	s.panics = panics.New(cfg.Log, s.metrics.panics.Inc, func(err error) { _ = s.failure.Set(err) }) // Fatal gets the error
+	// The result of Set is not needed, because Set passes the same error to Config.Fatal.
+	s.panics = panics.New(cfg.Log, s.metrics.panics.Inc, func(err error) { _ = s.failure.Set(err) })
 	if err := s.open(); err != nil {
 		s.stop()
 		return nil, errors.Join(err, s.release())
@@ -158,7 +159,8 @@ func (s *Store) open() (err error) {
 // assemble creates the parts of the store on top of the open database.
 func (s *Store) assemble() {
 	cfg, m := &s.cfg, s.metrics
-	batch := cmp.Or(cfg.faults.batch, int(cfg.faults.MemTableSize()/16)) // Badger accepts up to 15 % of a memtable
+	// Use a sixteenth of a memtable, well below the 15 % that Badger accepts in one transaction.
+	batch := cmp.Or(cfg.faults.batch, int(cfg.faults.MemTableSize()/16))
 	s.writer = writer.New(writer.Config{
 		DB: s.db, Failure: s.failure, Now: cfg.Now, Log: cfg.Log, Panics: s.panics,
 		MaxBytes: batch, LargeWait: cmp.Or(cfg.faults.largeWait, largeWait),
@@ -271,7 +273,7 @@ func (s *Store) Close() error {
 	return s.closeErr
 }
 
-// release closes the database and unlocks the directory, as far as Open has acquired them.
+// release closes the database and unlocks the directory. It skips whichever of the two a failed Open did not get to.
 func (s *Store) release() (err error) {
 	if s.db != nil {
 		err = s.db.Close()

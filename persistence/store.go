@@ -182,7 +182,8 @@ func (s *Store) Copy(u presence.UserID) (Commit, bool, error) { return s.users.C
 func (s *Store) Shards() ([]uint16, error) { return s.users.Shards() }
 
 // Root returns the digest of a shard. It is equal on two stores that hold the same users and feed entries, and 0 if the
-// shard has no user. It is unknown for a while after Open; a call then makes the store compute it soon.
+// shard has no user. For a while after Open the digest is not known. Root then returns false, and makes the store
+// compute that digest soon.
 func (s *Store) Root(number uint16) (root uint64, known bool) { return s.users.Digests.Root(number) }
 
 // Have returns a summary of a shard, 16 bytes per user, to pass to Differing on another store.

@@ -39,7 +39,7 @@ type commit struct {
 	encodedID uint64
 
 	write    atomic.Int32
-	earlyErr error // the disk's result, if it answered before Disk.Commit returned
+	earlyErr error // the disk's result, kept here in case it arrives before Disk.Commit has returned
 
 	// Guarded by Replicator.mu.
 	diskAnswered   bool
@@ -47,11 +47,12 @@ type commit struct {
 	sent           int               // number of deltas sent to other members
 	refused        int               // number of sent deltas that were refused
 	parts          []uint64          // IDs of all pieces but the last, if the delta was split
-	refusedBy      []protocol.Member // members that refused one of those pieces
+	refusedBy      []protocol.Member // members that refused one of the pieces listed in parts
 	reportedFailed bool              // the caller has received an error for this commit
 }
 
-// piece is an encoded delta, or one part of a delta that is too large for one message.
+// piece is an encoded delta, the message that carries a commit to another replica. A delta that is too large for one
+// message is split into several pieces.
 type piece struct {
 	id uint64
 	b  []byte
@@ -63,7 +64,8 @@ type piece struct {
 // done is called once, from any goroutine, with the number of nodes that have the change on disk. It must not block.
 // After messages.ErrUnconfirmed the change may or may not be stored, and can safely be committed again.
 func (c *Replicator) Commit(cm persistence.Commit, announced bool, done func(copies int, err error)) {
-	if cm.Version != 0 && c.cfg.Disk.Backlogged(cm.User) { // refuse it before any replica has it
+	// If the local disk is too far behind for this user, refuse the commit now, before any replica has it.
+	if cm.Version != 0 && c.cfg.Disk.Backlogged(cm.User) {
 		c.metrics.commit(errBacklogged, 0)
 		done(0, errBacklogged)
 		return
@@ -127,8 +129,9 @@ func (cm *commit) onHandedOver() {
 	}
 }
 
-// onWritten processes the result of the local write. If Commit's caller has already received an error, it has reloaded
-// the user without this commit. A successful write is then passed to onRemoteChange, so the caller learns of it.
+// onWritten processes the result of the local write. The write may succeed after Commit's caller has already received
+// an error and has reloaded the user without this commit. In that case the commit is passed to onRemoteChange, so that
+// the caller still learns of it.
 func (cm *commit) onWritten(err error) {
 	c := cm.replicator
 	if err == nil {
@@ -263,8 +266,8 @@ func (c *Replicator) finish(d *protocol.Done, now time.Time) (finished, bool) {
 // disk and queued for other nodes, so that all replicas get them in the same order. It is never held during a callback.
 type shardLocks [64]sync.Mutex
 
-// replicate passes this node's commits to the disk and queues them for the other replicas. Within a shard, all get them
-// in the same order.
+// replicate passes this node's commits to the disk and queues them for the other replicas. The disk and every replica
+// get the commits of one shard in the same order.
 func (l *shardLocks) replicate(outputs []protocol.Output) {
 	for _, cm := range l.writeAndQueue(outputs) {
 		cm.onHandedOver()
@@ -318,8 +321,9 @@ func (cm *commit) sendTo(member string, id uint64) {
 	c.sender.delta(member, pieces, c.isSpare(member, cm.shard))
 }
 
-// isSpare reports whether a member is the last of a shard's replica set and is not needed for the quorum while the
-// others answer. A node that stands in for the owner has no spare member, because one replica has already failed.
+// isSpare reports whether a member's copy of a commit is a spare one, which may be written a little later. That is so
+// for the last member of a shard's replica set, if the others are enough for the quorum. A node that stands in for the
+// owner treats no member as spare, because one replica has already failed.
 func (c *Replicator) isSpare(id string, shard uint16) bool {
 	needed := max(c.cfg.Ack, c.cfg.Min)
 	set := c.view.Load().table.ReplicaSet(shard)
@@ -341,7 +345,8 @@ func (w unwritten) remove(cm *commit) {
 	}
 }
 
-// including wraps a loader so that its result also contains the user's unwritten commits.
+// including wraps a loader so that its result also contains the user's commits that are still queued for the local
+// disk.
 func (w unwritten) including(u presence.UserID, then loader) loader {
 	if len(w[u]) == 0 {
 		return then

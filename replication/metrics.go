@@ -125,7 +125,7 @@ type Status struct {
 	OutOfSync   int  `json:"unsettled"`  // local shards for which another node may have newer data
 	Pulls       int  `json:"pulls"`      // shards that are being fetched from another node
 	Extra       int  `json:"extra"`      // shards kept only until their replica set has all their data
-	ToNotify    int  `json:"untold"`     // shards for which another node must be told that it may be stale
+	ToNotify    int  `json:"untold"`     // shards for which another node must still be told that its copy may be stale
 	Commits     int  `json:"commits"`    // pending commits
 	ReadRepairs int  `json:"gathers"`    // pending read repairs
 	Writable    bool `json:"writable"`   // whether the store accepts commits

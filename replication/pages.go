@@ -60,7 +60,8 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 			failed()
 			return
 		}
-		// Truncating the list is safe: unlisted users are sent again and merged.
+		// Cut the list of users that this node has, so that it fits into a message. That is safe: the other member
+		// sends the unlisted users again, and they are merged.
 		have = have[:min(len(have), cluster.PageBytes)]
 		m := &messages.Pull{Id: p.ID, Table: p.Table, Shard: uint32(p.Shard), Have: have, Ends: newestEnds(c.cfg.Disk.FeedEnds(p.Shard))}
 		if after, ok := p.After.(presence.UserID); ok && after != (presence.UserID{}) {
@@ -79,8 +80,9 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 	}
 }
 
-// newestEnds returns as many of a shard's newest feed ends (last entry numbers, one for each origin process) as fit
-// into a message. There can be many, because every node start within the last month may have added one.
+// newestEnds returns the newest of a shard's feed ends, as many as fit into a message. A feed end is the number of the
+// last change feed entry from one process. There can be many, because every node start within the last month may have
+// added one.
 func newestEnds(ends []persistence.FeedEnd) (ms []*messages.FeedEnd) {
 	ends = slices.SortedFunc(slices.Values(ends), func(a, b persistence.FeedEnd) int { return cmp.Compare(b.Seq, a.Seq) })
 	page := limit.Page{Room: cluster.PageBytes}
@@ -212,8 +214,9 @@ type page struct {
 	feed    []persistence.FeedEntry
 }
 
-// mergePage merges a page in small steps, so that commits can run in between. bad is the error of a user that an
-// earlier step could not store. The remaining users are still merged, but the page then counts as failed.
+// mergePage merges a page of users in small steps, so that commits can run in between. bad is nil unless an earlier
+// step could not store some user, and is then that user's error. The remaining users are still merged, but the page
+// counts as failed.
 func (c *Replicator) mergePage(o *protocol.Merge, p *page, bad error) {
 	n := min(len(p.commits), pageStep)
 	cs := p.commits[:n]
@@ -282,7 +285,8 @@ func (c *Replicator) drop(o protocol.Drop) {
 	}
 	if !c.readers.later(func() {
 		dropped := false
-		defer func() { over(dropped) }() // also after a panic, or the protocol would wait for this drop forever
+		// Report the result in a defer. Otherwise, after a panic, the protocol would wait for this drop forever.
+		defer func() { over(dropped) }()
 		ended := make(chan error, 1)
 		c.cfg.Disk.Drop(o.Shard, o.Root, func(removed bool, err error) {
 			if removed {
@@ -330,7 +334,8 @@ func (c *Replicator) PacePulls(wait func(context.Context) error) {
 	})
 }
 
-// add queues start to be called when its turn comes. It reports false if the queue is full.
+// add queues start, which is called after the pulls that were queued earlier have been started. It reports false if the
+// queue is full.
 func (p *pullPacer) add(start func()) bool {
 	if p.waiting == nil {
 		start()

@@ -186,7 +186,9 @@ func (ur *userReader) load(u presence.UserID, askSuspected bool, done func(persi
 			return
 		}
 		ur.disk.Load(u, func(l persistence.Loaded, err error) {
-			if errors.Is(err, persistence.ErrQuarantined) { // the shard is now out of sync, so a retry repairs the user
+			// The stored value was unreadable and has been set aside. That marks the shard as out of sync, so a second
+			// attempt fetches the user from the other replicas.
+			if errors.Is(err, persistence.ErrQuarantined) {
 				ur.load(u, askSuspected, done)
 				return
 			}

@@ -81,7 +81,9 @@ func (c *Replicator) onStored(from string, m *messages.DeltasStored) error {
 	}
 	name := c.view.Load().name(from)
 	c.step(func(machine *protocol.Machine, now time.Time) {
-		for _, id := range m.Refused { // refusals first, because a refused piece voids the acknowledgement of its delta
+		// Handle refusals first. If one piece of a split delta was refused, the acknowledgement of its last piece must
+		// not count.
+		for _, id := range m.Refused {
 			c.onAck(machine, now, name, id, false)
 		}
 		for _, id := range m.Stored {
@@ -347,7 +349,8 @@ func (c *Replicator) onMerged(group []mergeJob, cs []persistence.Commit, changed
 	if merged == nil || err != nil {
 		return
 	}
-	for i := range cs { // includes fetched users, whose actors may already be active
+	// Report the users fetched by a read repair too, because their actors may already be active.
+	for i := range cs {
 		if changed[i] && refused[i] == nil {
 			c.callBack(func() { merged(cs[i]) })
 		}

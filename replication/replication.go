@@ -58,7 +58,7 @@ type Replicator struct {
 	machine     *protocol.Machine
 	lastID      uint64
 	commits     map[uint64]*commit
-	byPart      map[uint64]*commit // commits that were split across messages, by the IDs of their parts
+	byPart      map[uint64]*commit // commits that were split across several messages, by the IDs of those messages
 	unwritten   unwritten
 	readRepairs readRepairs
 	feedSync    feedSync
@@ -117,7 +117,7 @@ func New(c Config) (*Replicator, error) {
 	return r, nil
 }
 
-// alone returns m as the sole member of a cluster, which must own all shards.
+// alone returns m changed so that it can own all shards, as the only member of a cluster must.
 func alone(m topology.Member) topology.Member {
 	m.Roles |= topology.Presence
 	m.Leaving = false

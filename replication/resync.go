@@ -16,16 +16,16 @@ import (
 // for the entry's predecessor and has logged the entry under a new number.
 const gapTime = 3 * time.Minute
 
-// feedGaps tracks the feed entries that arrived in a delta but are not in this node's log yet.
+// feedGaps tracks the change feed entries that arrived with another node's commit but are not in this node's log yet.
 //
-// The store logs the entries of one origin and shard in order. If an entry arrives before its predecessor, the store
-// sets it and all later ones aside, and retries them only once a minute. The delta is still acknowledged, so its sender
-// sees no need for a repair. The receiver therefore compares the shard with the sender until a pull has fetched the
-// missing entries.
+// The store logs the entries of one process and shard in order. If an entry arrives before its predecessor, the store
+// sets it and all later ones aside, and retries them only once a minute. The commit is still acknowledged, so its
+// sender sees no need for a repair. The receiver therefore compares the shard with the sender until a pull has fetched
+// the missing entries.
 //
 // feedGaps is guarded by Replicator.mu.
 type feedGaps struct {
-	logged  [shard.Count]persistence.FeedEnd // per shard, an entry known to be logged; its successor needs no lookup
+	logged  [shard.Count]persistence.FeedEnd // per shard, one entry known to be in the log, so that the next one needs no lookup
 	awaited map[uint16][]awaitedEntry        // per shard, the newest missing entry of each origin
 }
 
@@ -87,9 +87,9 @@ func reaches(ends []persistence.FeedEnd, entry persistence.FeedEnd) bool {
 	})
 }
 
-// feedSync tells the store up to which position it has copied each other node's change log. It waits until all members
-// have been compared under the current shard table, because a member's earlier changes may have moved to another
-// member.
+// feedSync tells the store up to which position it has copied each other node's change log. It reports nothing until
+// this node has compared its shards with all members under the current shard table. Comparing with one member is not
+// enough, because that member's earlier changes may have moved to another member.
 type feedSync struct {
 	table       uint64
 	notCompared map[protocol.Member]bool   // members that have not been fully compared yet
@@ -135,8 +135,8 @@ func (c *feedSync) complete(disk Disk, o protocol.Complete) {
 const diskFullCheck = time.Second
 
 // diskFull remembers the shards whose writes a full disk refused, and marks them out of sync once there is space again.
-// It also remembers shards that received a feed entry without a number. The sender's disk was full then, so each
-// receiver numbered the entry differently.
+// It does the same for shards that received a change feed entry without a number. Such an entry comes from a sender
+// whose disk was full, and each receiver has given it a different number.
 type diskFull struct {
 	replicator *Replicator
 	timer      wheel.Timer

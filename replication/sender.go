@@ -15,7 +15,7 @@ import (
 	"rollcall/replication/protocol"
 )
 
-// Limits on the messages to other members. All but the last apply to each member.
+// Limits on the messages to other members. All except maxMembers apply to each member separately.
 const (
 	batchDeltas = 256 // deltas in one message
 	batchAcks   = 4096

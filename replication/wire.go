@@ -234,7 +234,8 @@ func (k checker) element(e *presence.Element) error {
 
 func numbered(f *messages.FeedEntry) bool { return f.GetOrigin() != 0 && f.GetSeq() > f.GetPrev() }
 
-// feed decodes a feed entry of a page. An entry without a user is a marker, whose version field holds the shard number.
+// feed decodes a change feed entry of a page. An entry without a user marks a gap in the feed, and its version field
+// holds the shard number.
 func (k checker) feed(m *messages.FeedEntry, shard uint16) (f persistence.FeedEntry, err error) {
 	f = persistence.FeedEntry{Origin: m.GetOrigin(), Seq: m.GetSeq(), Prev: m.GetPrev(), At: time.UnixMilli(m.GetAt())}
 	if !numbered(m) {

@@ -236,8 +236,8 @@ func (l *Log) markFormat() error {
 const (
 	halfWritten = ".new"
 
-	// keepStart is how much older than the retention period a record may be if it gives the state at that period's
-	// start.
+	// keepStart is how much longer than the retention period one of a user's records is kept: the one that says what
+	// the user's state was at the start of that period.
 	keepStart = 7 * 24 * time.Hour
 	// keepErasure is how long an erasure is kept: longer than any record that it hides.
 	keepErasure = presence.MaxHistory + keepStart
@@ -273,8 +273,8 @@ func (k Retention) Trim(list []Record) []Record {
 	return list[i:]
 }
 
-// Compact rewrites a bucket's file. It adds the given records, which come from another node, and drops the records that
-// are too old, erased, damaged or duplicated.
+// Compact rewrites a bucket's file. It adds the records in further, which come from another node, and drops the records
+// that are too old, erased, damaged or duplicated.
 func (l *Log) Compact(number int, further []byte, keep Retention) error {
 	if err := l.checkFormat(); err != nil {
 		return err

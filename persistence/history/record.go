@@ -121,7 +121,8 @@ func matching(b []byte, wanted func(Record) bool) iter.Seq[Record] {
 }
 
 // scan yields the wanted records of b, except those that start in its last margin bytes, and returns the unscanned
-// bytes. Checksums dominate a read's time, so it skips that of an unwanted record if another record follows.
+// bytes. Verifying checksums takes most of a read's time. So scan does not verify an unwanted record if another record
+// begins right after it.
 func scan(b []byte, margin int, wanted, yield func(Record) bool) (rest []byte) {
 	for len(b) > margin {
 		r := first(b)

@@ -86,7 +86,8 @@ func (u *User) Merge(c Change, now time.Time) (changed bool) {
 	return changed
 }
 
-// Take merges e into r and reports whether e was newer. If e is Spent, it can only replace an existing element.
+// Take merges e into r and reports whether e was newer. If e ended long ago (see Spent), it can replace an existing
+// element but is not added as a new one.
 func Take(r *presence.Record, e presence.Element, now time.Time) bool {
 	if Spent(e, now) {
 		if _, ok := r.Get(e.Key); !ok {

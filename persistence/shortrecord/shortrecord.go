@@ -164,7 +164,8 @@ func (s *seen) complete(b []byte, lost int, version, ms byte) ([]byte, int, bool
 	switch had := s.rest[1:]; {
 	case s.rest[0] == version && len(had) < 8:
 		whole = binary.LittleEndian.AppendUint64(nil, latest(little(had, 8), 8*len(had), s.newest+lateness))
-	case s.rest[0] == ms && len(had) < timeSize && s.version != 0: // a wake time, which is later than the state's version
+	case s.rest[0] == ms && len(had) < timeSize && s.version != 0:
+		// The truncated field is a wake time, which must be later than the time in the state's version.
 		whole = protowire.AppendVarint(nil, earliest(little(had, 7), 7*len(had), s.version>>16))
 	case s.rest[0] == ms && len(had) < timeSize:
 		whole = protowire.AppendVarint(nil, latest(little(had, 7), 7*len(had), (s.newest+lateness)>>16))

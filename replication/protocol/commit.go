@@ -25,7 +25,7 @@ const (
 
 // commit is the state of one pending Machine.Commit call.
 type commit struct {
-	id, delta uint64 // delta is the ID in the commit's Delta messages; it changes with each view
+	id, delta uint64 // delta is the ID in the commit's Delta messages; it changes when the membership does
 	shard     uint16
 	user      User
 	data      any
@@ -35,7 +35,7 @@ type commit struct {
 	write     writeState
 	done      bool
 	extended  bool              // the timeout has already been extended once
-	timeout   deadline[*commit] // in no queue once the commit has timed out
+	timeout   deadline[*commit] // the entry in commits.waiting; removed from there once the commit has timed out
 }
 
 // commits runs this member's pending commits.
@@ -177,8 +177,9 @@ func (m *Machine) onMissed(from Member, shard uint16) {
 	}
 }
 
-// onOwnMissed records that the local disk refused one of this member's commits, which another replica stored. Replicas
-// that lack the commit expect it from this member, so passOnMissed notifies them once it is fetched back.
+// onOwnMissed records that the local disk refused one of this member's commits, which another replica stored. A third
+// replica that lacks the commit expects to get it from this member. So once this member has fetched the commit back,
+// passOnMissed tells the other replicas to compare the shard.
 func (cs *commits) onOwnMissed(from Member, shard uint16) {
 	cs.missed.Add(shard)
 	cs.repair.onMissed(from, shard)
@@ -229,8 +230,8 @@ func (cs *commits) expire() {
 	}
 }
 
-// isStoring reports whether a replica that has not answered yet stored another commit within the last confirmTime/2.
-// Such a replica is busy, not dead.
+// isStoring reports whether a replica that has not answered c yet has stored some other commit within the last
+// confirmTime/2. Such a replica is busy, not dead.
 func (cs *commits) isStoring(c *commit) bool {
 	for i, p := range c.set {
 		answered := c.answered&(1<<i) != 0
@@ -244,8 +245,8 @@ func (cs *commits) isStoring(c *commit) bool {
 	return false
 }
 
-// resendAll adapts the pending commits to a new view. They are sent again to the replicas that have not acknowledged
-// them, and acknowledgements from former replicas no longer count.
+// resendAll adapts the pending commits to a new membership. Each commit is sent again to the replicas that have not
+// acknowledged it, and acknowledgements from former replicas no longer count.
 func (cs *commits) resendAll() {
 	ids := make([]uint64, 0, len(cs.byID))
 	for id := range cs.byID {
@@ -292,8 +293,9 @@ func (m *Machine) onDelta(from Member, d *Delta) {
 	m.startMerge(merge{kind: mergeDelta, shard: d.Shard, from: from, id: d.ID}, d.Data)
 }
 
-// onDeltaMerged acknowledges or refuses a delta. A sender other than the shard's owner is a backup or has another
-// member list, and may have left out some replicas. The other replicas are then told to compare the shard.
+// onDeltaMerged acknowledges or refuses a commit that another member has sent. If the sender is not the shard's owner,
+// it either stands in for the owner or has a different member list. It may then have left out some replicas, so the
+// other replicas are told to compare the shard.
 func (m *Machine) onDeltaMerged(a *merge, ok bool) {
 	m.send(a.from, Ack{ID: a.id, OK: ok})
 	if !ok {

@@ -17,9 +17,11 @@ const (
 )
 
 // extraReplicas tracks the shards that this member stores although it is not in their replica sets. In each round it
-// asks all replicas whether they have all of a shard's data, and drops the shard if all confirm. Two members cannot
-// both drop a shard on each other's word: a member confirms only as a replica in the same view, and may itself drop the
-// shard only after it has been in another view for longer than a round lasts.
+// asks all replicas whether they have all of a shard's data, and drops the shard if all confirm.
+//
+// Two members cannot each drop a shard because the other has confirmed it. A member confirms only while it is a replica
+// in the same view of the membership as the asker. It may drop the shard itself only after it has been in another view
+// for longer than a round lasts.
 type extraReplicas struct {
 	*env
 	nextRound   time.Duration // when the next round starts; never if no extra replica is known
@@ -75,8 +77,8 @@ func (s *extraReplicas) tick() {
 	s.startRound()
 }
 
-// startRound starts a round. If there is no extra replica, no further round runs until found is called or the view
-// changes.
+// startRound asks the replicas to confirm the shards that this member stores without being a replica. If there is no
+// such shard, no further round runs until found is called or the membership changes.
 func (s *extraReplicas) startRound() {
 	s.nextRound = never
 	questions := map[*peer]*ExtraReplicas{}

@@ -42,7 +42,7 @@ type bugs struct {
 	dropEarly     bool // a shard is dropped without asking its replica set
 	noReadRepair  bool // a new owner skips read repair
 	anyTable      bool // answers from members in another view are accepted
-	ownerOnly     bool // a backup's read repair skips caught-up members, which only the owner may do
+	ownerOnly     bool // a non-owner's read repair skips members that it is caught up with, as only the owner may
 	noIncarnation bool // a member that returns from another view is not compared again
 }
 
@@ -303,7 +303,7 @@ type view struct {
 	byName      map[Member]*peer
 	sets        [][]*peer // replica sets by shard; they may contain self
 	mine        shard.Set // shards whose replica sets contain this member
-	stalePeers  []int32   // per shard in mine, the number of peers that this member is not caught up with
+	stalePeers  []int32   // for each shard of this member: the number of peers that may have data that it lacks
 }
 
 // set returns a shard's replica set. It is empty if the shard is unassigned or its number is invalid.
@@ -402,7 +402,7 @@ func (v *view) appendSet(all []*peer, names []Member) []*peer {
 // holds reports whether this member is in a shard's replica set.
 func (e *env) holds(number uint16) bool { return number < shard.Count && e.view.mine.Has(number) }
 
-// InSync reports whether this member owns a shard and is caught up with every live member for it. If so, reads of the
+// InSync reports whether this member owns a shard and has all data that any live member has for it. If so, reads of the
 // shard's users need only the local copy.
 func (m *Machine) InSync(shard uint16) bool {
 	return m.view.owner(shard) == m.view.self && m.view.stalePeers[shard] == 0
@@ -425,7 +425,8 @@ func (m *Machine) Suspect(now time.Time, member Member, suspected bool) {
 	m.startPulls()
 }
 
-// MarkOutOfSync forgets that this member is caught up on the shards, so that they are compared with all peers again.
+// MarkOutOfSync records that other members may have newer data for the shards, so that the shards are compared with all
+// peers again.
 func (m *Machine) MarkOutOfSync(now time.Time, shards ...uint16) {
 	m.at(now)
 	m.wakeOutdated = true
@@ -448,7 +449,9 @@ func (m *Machine) Compare(now time.Time, member Member, shard uint16) {
 		return
 	}
 	p.toCompare.Add(shard)
-	p.differedOnce.Add(shard) // pull at the first difference, which is known to be real
+	// A shard is normally pulled only when its digests differ twice, since one difference may be a commit in flight.
+	// Here the difference is known to be real, so count the first one as already seen.
+	p.differedOnce.Add(shard)
 	m.wakeOutdated = true
 }
 

@@ -80,8 +80,8 @@ type (
 		Shards []uint16
 		Roots  []uint64
 	}
-	// CaughtUp lists the shards of an ExtraReplicas message for which the sender is a replica and has stored all data
-	// that the given digest covered.
+	// CaughtUp answers ExtraReplicas. It lists the shards for which the sender is a replica and has stored all the data
+	// that the asker had, as identified by the digest in its message.
 	CaughtUp struct {
 		Round  uint64
 		Table  uint64
@@ -134,7 +134,7 @@ type (
 		Copies      int   // number of members that had the commit on disk when it ended
 		Provisional bool  // for a ReadRepair: some member did not answer, or its answer could not be stored
 		NoAnswer    bool  // for a ReadRepair: none of the members that may have newer data answered
-		Incomplete  bool  // like NoAnswer, and a silent member may have acknowledged commits that this one lacks
+		Incomplete  bool  // NoAnswer is true, and a silent member may have acknowledged commits that this one lacks
 	}
 	// ServeFetch tells the runtime to read a user and send a Copy to the requesting member.
 	ServeFetch struct {

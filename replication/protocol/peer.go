@@ -23,14 +23,14 @@ type peer struct {
 	name        Member
 	suspected   bool
 	incarnation uint64 // the peer's count of view changes (Roots.View); 0 if unknown
-	knowsView   bool   // the peer has answered a round, so it knows that this member is in this view
+	knowsView   bool   // the peer has answered a comparison in this view, so it knows that this member is in it
 
 	lastStored time.Duration // when the peer last confirmed storing a commit
 
 	caughtUp     shard.Set // shards for which the local disk has all that the peer had at some time in this view
 	toCompare    shard.Set // shards that wait for a round, or are in the running one
 	pulling      shard.Set // shards that differ and are being pulled or queued for it
-	differedOnce shard.Set // caught-up shards that differed once, perhaps only by a commit in flight
+	differedOnce shard.Set // shards that were caught up but differed at the last comparison, perhaps by a commit in flight
 
 	round        uint64 // ID of the running round; 0 if there is none
 	asked        Roots
@@ -49,7 +49,9 @@ type peer struct {
 	notifyAt      time.Duration // when MaybeStale is sent next
 	notifyBackoff time.Duration
 
-	caughtUpTo []uint64 // for each of the peer's extra replicas, the digest that this member has caught up to; may be nil
+	// caughtUpTo is for shards that the peer stores without being a replica. For each, it holds the peer's digest at
+	// the time when this member had all of that data. It may be nil.
+	caughtUpTo []uint64
 }
 
 func (p *peer) due() time.Duration {
@@ -172,9 +174,9 @@ func (m *Machine) onRoots(from Member, r *Roots) {
 	}
 }
 
-// noteIncarnation records p's count of view changes. If the count has grown, p was in another view meanwhile and may
-// have received commits there, so all shards are marked stale. It returns false if the count is lower than before: the
-// message is then outdated, and the caller should ignore it.
+// noteIncarnation records p's count of membership changes. If the count has grown, p had a different member list
+// meanwhile and may have received commits that this member did not, so all shards are marked stale. It returns false if
+// the count is lower than before: the message is then outdated, and the caller should ignore it.
 func (m *Machine) noteIncarnation(p *peer, serial uint64) bool {
 	switch {
 	case serial < p.incarnation:
@@ -188,7 +190,8 @@ func (m *Machine) noteIncarnation(p *peer, serial uint64) bool {
 	return true
 }
 
-// onDiffers ends a round: shards with equal digests are caught up, and the others are queued for a pull.
+// onDiffers handles a peer's answer to this member's digests. Shards with equal digests are marked as caught up, and
+// the others are queued for a pull.
 func (m *Machine) onDiffers(from Member, d *Differs) {
 	p := m.view.byName[from]
 	if p == nil || p.round == 0 || d.Round != p.round {

@@ -112,8 +112,8 @@ func (m *Machine) sendPull(q *pull) {
 	m.send(q.peer.name, Pull{ID: q.id, Table: m.view.table, Shard: q.shard, After: q.next})
 }
 
-// onPull serves a page, unless the requesting member is in another view. In that case this member may have dropped the
-// data that it had when the two compared digests.
+// onPull serves a page of a shard, unless the requesting member has a different shard table. In that case this member
+// may have dropped the data that it had when the two compared digests.
 func (m *Machine) onPull(from Member, p *Pull) {
 	if p.Shard >= shard.Count || p.Table != m.view.table && !m.cfg.bugs.anyTable {
 		m.send(from, Page{ID: p.ID, Shard: p.Shard})

@@ -26,9 +26,9 @@ type fetch struct {
 	waiting      []*peer // members that have not answered
 	merging      int     // number of answers that are being written to disk
 	askSuspected bool    // suspected members are asked too, and awaited until any member answers
-	answered     bool    // a member has answered, or this member was already caught up with one
+	answered     bool    // a member has answered, or one did not need to be asked because this member has all its data
 	provisional  bool
-	incomplete   bool             // a member failed to answer, and this member is not caught up with it
+	incomplete   bool             // a member that may have data that this one lacks has failed to answer
 	timeout      deadline[*fetch] // its entry in readRepairs.waiting or readRepairs.late
 }
 

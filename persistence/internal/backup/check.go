@@ -312,7 +312,8 @@ func (s Source) checkDigest(ctx context.Context, shard uint16, r *CheckReport) e
 		if err != nil {
 			return err
 		}
-		if sum != 0 { // the feed counts only in shards that have users
+		// A shard's digest includes the change feed only if the shard has users.
+		if sum != 0 {
 			for _, e := range s.Feed.Ends(shard) {
 				sum += merge.Feed(e.Origin, e.Seq)
 			}

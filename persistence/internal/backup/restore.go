@@ -277,7 +277,9 @@ func (r *restore) run() error {
 		r.progress("checking digests", 0, 0)
 		r.report.Check, err = s.Check(r.ctx, CheckConfig{})
 	}
-	if k := &r.report.Check; err == nil && k.Orphans+k.WrongDigests > 0 { // the other findings come from the backup itself
+	// Only unreachable values and wrong digests mean that the restore went wrong. The check's other findings were
+	// already in the backup.
+	if k := &r.report.Check; err == nil && k.Orphans+k.WrongDigests > 0 {
 		err = k.err()
 	}
 	r.report.Users, r.report.Policies = r.report.Check.Users, r.report.Check.Policies

@@ -95,7 +95,8 @@ func (s Source) backUpRevocations(txn *badger.Txn, b *partWriter) error {
 }
 
 // carry writes a page of revocations or rows inside a policy record, because earlier releases refuse new kinds of
-// record. They see only the tenant's default policy with version 0, which never replaces a real policy.
+// record. Such a release reads the record as the tenant's default policy with version 0, which never replaces a real
+// policy.
 func (b *partWriter) carry(page interface{ MarshalVT() ([]byte, error) }, tenant presence.TenantID) error {
 	policy, err := messages.FromPolicy(presence.DefaultPolicy(tenant))
 	if err != nil {
@@ -117,7 +118,9 @@ type partWriter struct {
 	count BackupCount
 	frame []byte
 
-	carriers uint64 // number of records written by carry; the end record counts them as policies, count does not
+	// carriers is the number of records written by carry. The part's end record counts them as policies, but the count
+	// field does not.
+	carriers uint64
 }
 
 // ErrWrite is wrapped by errors of writing the backup, as opposed to errors of reading the store.

@@ -62,9 +62,11 @@ func (d *DB) Publish() { d.snapshots.renew(d.Badger) }
 // Read passes the snapshot from the last Publish to its callback. It never waits for a commit.
 func (d *DB) Read(read func(*badger.Txn) error) error { return d.snapshots.read(read) }
 
-// syncCoversMappings is true if syncing a file also covers writes to its memory map, which only Linux promises. There
-// Badger's own sync is off, because it also syncs the unused value log and so flushes the disk's cache twice for each
-// commit. Elsewhere Badger calls msync and logSync follows, because msync on macOS does not flush the drive's cache.
+// syncCoversMappings is true if syncing a file also covers writes to its memory map, which only Linux promises.
+//
+// On Linux, Badger's own sync is turned off and only logSync runs. Badger's sync would also sync the unused value log,
+// and so flush the disk's cache twice for each commit. On other systems both run: Badger calls msync, and logSync
+// follows because msync on macOS does not flush the drive's cache.
 const syncCoversMappings = runtime.GOOS == "linux"
 
 // logSync syncs the write-ahead log that holds the last transaction. Only the committing goroutine uses it. Badger

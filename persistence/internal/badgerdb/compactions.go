@@ -99,8 +99,8 @@ type compaction struct {
 	refusal   error // why the compaction must fail; set inside started.Do
 }
 
-// A change of the manifest names neither its compactor nor its database. Therefore only one compaction of the process
-// writes tables at a time: the one that holds compactionSlot.
+// A change of the manifest does not say which compactor or database it comes from. To know that, only one compaction in
+// the whole process may write tables at a time: the one that holds compactionSlot.
 var (
 	compactionSlot   = make(chan struct{}, 1)
 	activeCompaction atomic.Pointer[compaction]
@@ -181,15 +181,17 @@ func checkCompaction(created int) error {
 	return c.refusal
 }
 
-// hasTables reports whether all tables named in a manifest change exist in this store. If not, it is another store's.
+// hasTables reports whether all tables named in a manifest change exist in this store. If not, the change belongs to
+// another store.
 func (g *compactionGuard) hasTables(changes []*pb.ManifestChange) bool {
 	return !slices.ContainsFunc(changes, func(c *pb.ManifestChange) bool {
 		return errors.Is(datadir.Access(table.NewFilename(c.Id, g.db.dir)), os.ErrNotExist)
 	})
 }
 
-// beforeNaming syncs the directory before the manifest names table id, unless the table belongs to another store.
-// Badger omits this sync for a table made from a write-ahead log, although it deletes the log next.
+// beforeNaming runs before the table with this id is added to the manifest. It syncs the directory, unless the table
+// belongs to another store. Badger omits this sync for a table made from a write-ahead log, although it deletes that
+// log next.
 func (g *compactionGuard) beforeNaming(id uint64) error {
 	dir, syncDirectory := g.db.dir, g.db.cfg.SyncDir
 	if syncDirectory == nil {

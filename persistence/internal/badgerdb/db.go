@@ -161,8 +161,9 @@ func (d *DB) Audit() {
 	d.compactions.audit()
 }
 
-// Close closes Badger, which converts its write-ahead log into tables. It first marks the directory as closed, so that
-// a missing log is not taken for damage after a crash. If that fails, Badger is left open and keeps its log.
+// Close closes Badger, which converts its write-ahead log into tables. Close first marks the directory as closed, so
+// that a missing log is not taken for damage after a crash. If the mark cannot be written, Badger is left open and
+// keeps its log.
 func (d *DB) Close() error {
 	d.snapshots.renew(nil)
 	d.wal.close()

@@ -89,7 +89,8 @@ func (d *DB) flattenWhile(wanted func() bool) {
 	_ = d.Badger.Flatten(1) // if a compaction fails, logger has already failed the store
 }
 
-// mayFlatten runs before each compaction of Flatten. It stops Flatten by a panic if no more is needed or would fit.
+// mayFlatten runs before each compaction of Flatten. If the store is closing or has failed, or another compaction is
+// not needed or would not fit on the disk, it stops Flatten by panicking with errEnough.
 func (d *DB) mayFlatten() {
 	if d.cfg.Closing.Err() != nil || d.cfg.Failure.Err() != nil || !d.flattenWanted() {
 		panic(errEnough)

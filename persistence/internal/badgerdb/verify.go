@@ -187,7 +187,7 @@ func (v *verifier) readDeletions(records []byte) error {
 func (v *verifier) readRegistry() error {
 	_, err := os.Stat(filepath.Join(v.dir, badger.KeyRegistryFileName))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // the registry is empty anyway, because encryption is off
+		return nil // a missing key registry loses nothing, because encryption is off
 	}
 	r, err := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: v.dir, ReadOnly: true})
 	if err != nil {

@@ -39,7 +39,8 @@ func CheckDir(dir string) error {
 	if info, err := os.Stat(dir); errors.Is(err, syscall.ENOTDIR) || err == nil && !info.IsDir() {
 		return Refuse(dir, ErrAccess, RemedyDir, "it is not a directory")
 	}
-	names, _ := Entries(dir) // Open creates a missing directory, and may run as another user
+	// An error is ignored. Open creates a missing directory, and may run as another user who can read it.
+	names, _ := Entries(dir)
 	ours := func(name string) bool { return name == IdentityFile || name == BadgerDir || name == BallastFile }
 	if len(names) > 0 && !slices.ContainsFunc(names, ours) {
 		return Refuse(dir, ErrForeign, RemedyDir, "it holds %q", names[0])

@@ -50,7 +50,7 @@ func (f *Failure) Done() <-chan struct{} { return f.done }
 const (
 	lowFree     = 512 << 20 // commits are refused below this many free bytes, or below lowPercent of the disk
 	lowPercent  = 5
-	backPercent = 110       // commits are accepted again at this percentage of the limit
+	backPercent = 110       // commits are accepted again once the free space reaches this percentage of the limit
 	ScarceFree  = 128 << 20 // the ballast (a file that reserves space) is deleted below this many free bytes
 )
 

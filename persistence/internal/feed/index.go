@@ -18,9 +18,10 @@ import (
 	"rollcall/shard"
 )
 
-// The index maps the entry numbers of each chain (one process's changes in one shard) to log positions. A key for every
-// entry would make commits 50 % more expensive, so new index rows stay in memory until the writer stores many as one
-// value, a pack. The writer packs the shards in turn. A restart rebuilds the unpacked rows from the logs.
+// The index maps the entry numbers of each chain (one process's changes in one shard) to positions in the log. A
+// database key for every entry would make commits 50 % more expensive. So new index rows stay in memory until the
+// writer stores many of them as one value, called a pack. The writer packs one shard after another. After a restart,
+// the rows that were not packed yet are rebuilt from the logs.
 const (
 	packRows  = 128 // most rows in one pack
 	packLong  = 256 // a chain with this many unpacked rows is packed immediately
@@ -32,7 +33,7 @@ const (
 	indexBytes   = rowSize + (indexKeySize+kv.SumSize)/packPace // approximate size of the index for each entry
 )
 
-// row gives the position of one entry of a chain. Position 0 means that the entry is missing.
+// row is one index row. It gives the log position of one feed entry. Position 0 means that the entry is missing.
 type row struct {
 	tenant   presence.TenantID
 	position uint64
@@ -45,7 +46,7 @@ type packing struct {
 	credit int // grows with each new entry; packing a shard uses up packPace of it
 	shard  uint64
 	began  uint64 // the position at which the current round began
-	whole  uint64 // all entries before this position have their rows in packs
+	whole  uint64 // the index rows of all entries before this position are stored on the disk
 }
 
 func indexKey(shard uint16, chain, seq uint64) []byte {
@@ -67,7 +68,7 @@ func packEntry(k chainKey, rows []row) *badger.Entry {
 	return &badger.Entry{Key: key, Value: kv.Seal(key, value)}
 }
 
-// packIn decodes a stored pack and returns its chain and rows.
+// packIn decodes a pack, a stored group of index rows. It returns the rows and the chain that they belong to.
 func packIn(item *badger.Item) (k chainKey, rows []row, err error) {
 	key := item.Key()
 	err = kv.Open(item, func(payload []byte) (err error) {
@@ -101,7 +102,8 @@ func packedRows(payload []byte) ([]row, error) {
 	return rows, nil
 }
 
-// pack stores the index rows that are only in memory, for chains that have many and for the next shards in turn.
+// pack stores index rows that are so far only in memory. It takes the chains that have packLong or more such rows, and
+// then as many shards as are due.
 func (h *pending) pack(txn *badger.Txn) error {
 	left := h.shared.budget
 	for k, end := range h.ends {
@@ -131,7 +133,8 @@ func (h *pending) pack(txn *badger.Txn) error {
 	return nil
 }
 
-// packShard stores the index rows of a shard's chains, except chains that began in this batch, which wait a round.
+// packShard stores the index rows of a shard that are only in memory. It skips the chains that began in this batch,
+// whose rows are stored the next time that the shard is packed.
 func (h *pending) packShard(txn *badger.Txn, shard uint16, left *int) error {
 	for _, end := range h.shared.chains[shard] {
 		k := chainKey{shard, end.chain}
@@ -159,7 +162,8 @@ func (h *pending) packChain(txn *badger.Txn, k chainKey) error {
 	return nil
 }
 
-// loadChains finds the end of each chain. It reads the chain's last pack, and rebuilds the later rows from the logs.
+// loadChains finds the last entry of each chain (one process's changes in one shard). It reads the chain's last stored
+// index rows, and rebuilds the later rows from the logs.
 func (l loader) loadChains() error {
 	p := &l.packing
 	if err := l.readNumbers(kv.PackedKey(), &p.shard, &p.began, &p.whole); err != nil {
@@ -247,7 +251,7 @@ func (f *Log) setChains(found map[chainKey]chainEnd) {
 // moment returns the approximate time of a position. It is the inverse of Position.
 func moment(position uint64) time.Time { return time.UnixMilli(int64(position >> 20)) }
 
-// Chains is a copy of the ends of one shard's chains.
+// Chains is a snapshot of the last feed entry that a store has from each process, for one shard.
 type Chains struct {
 	log   *Log
 	shard uint16
@@ -257,8 +261,9 @@ type Chains struct {
 // Chains returns the current ends of a shard's chains. Call it before starting the transaction that is passed to After.
 func (f *Log) Chains(shard uint16) Chains { return Chains{f, shard, f.ends(shard)} }
 
-// After returns the feed entries that another store lacks, given that store's ends. Each chain is in order, with a gap
-// marker wherever entries were removed. The bool is true if further entries did not fit into the page.
+// After returns the feed entries that another store lacks, given the last entry that it has from each process. The
+// entries of each process are in order, with a gap marker wherever some were removed. The bool is true if further
+// entries did not fit into the page.
 func (c Chains) After(txn *badger.Txn, ends []FeedEnd, room *limit.Page) (entries []FeedEntry, more bool, err error) {
 	f := c.log
 	had := make(map[uint64]uint64, len(ends))

@@ -40,9 +40,10 @@ var (
 const seqSkip = 1 << 20
 
 const (
-	// ChainLifetime is how long the end of a chain is remembered after its last entry.
+	// ChainLifetime is how long a chain (one process's changes in one shard) is remembered after its last entry.
 	ChainLifetime = 30 * 24 * time.Hour
-	// chainSlack is how much earlier than ChainLifetime a chain is retired, since other nodes may forget it early.
+	// chainSlack is how long before the end of ChainLifetime this node stops referring to a chain's last entry, because
+	// other nodes may forget the chain a little early.
 	chainSlack = 24 * time.Hour
 )
 
@@ -58,7 +59,7 @@ type Config struct {
 	Reader     *reader.Reader
 	Writer     *writer.Writer
 	BatchBytes int // size of the writer's transactions
-	PackShards int // shards to pack for every packPace entries; 0 means 1
+	PackShards int // how many shards' index rows to store for every packPace entries; 0 means 1
 }
 
 // Log is the change feed of one store. It is a writer.Participant: the logs and chains change only in Publish, after
@@ -108,7 +109,7 @@ type chainKey struct {
 // chainEnd is the number of the newest entry that this store has of one chain.
 type chainEnd struct {
 	chain, seq uint64
-	tail       []row // rows that are not in a pack yet; the slice is shared, so only append to it
+	tail       []row // index rows that are not stored yet; the slice is shared, so only append to it
 }
 
 // New returns an empty Log. Call Load before the writer runs.
@@ -217,7 +218,8 @@ func (l loader) findLogs() error {
 	return nil
 }
 
-// logExtent computes the floor and the last position of a tenant's log from its pages.
+// logExtent computes the bounds of a tenant's log from its pages. The entries have positions above floor, up to and
+// including last.
 func (l loader) logExtent(t presence.TenantID) (floor, last uint64) {
 	it := kv.Iterate(l.txn, logPrefix(t, l.node))
 	defer it.Close()
@@ -228,7 +230,9 @@ func (l loader) logExtent(t presence.TenantID) (floor, last uint64) {
 		}
 		last = kv.FeedSeq(it.Item().Key())
 		floor = last
-		_ = kv.Open(it.Item(), func(payload []byte) error { // if the first page is unreadable, the log starts after it
+		// An error is ignored. If the first page is unreadable, floor stays at that page's end, so the log starts after
+		// it.
+		_ = kv.Open(it.Item(), func(payload []byte) error {
 			return eachInPage(payload, func(_ uint64, entry []byte) (bool, error) {
 				_, before, err := decodeEntry(entry)
 				if err == nil {
@@ -276,14 +280,14 @@ func (f *Log) extent(t presence.TenantID) extent {
 // Root returns the feed's contribution to a shard's digest.
 func (f *Log) Root(shard uint16) uint64 { return f.roots[shard].Load() }
 
-// Mark returns a position up to which every change is on the disk and counted by Root.
+// Mark returns a log position up to which every change is on the disk and included in the shards' digests (see Root).
 func (f *Log) Mark() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mark
 }
 
-// Ends returns the newest entry of each chain in a shard.
+// Ends returns the number of the newest entry that the log has from each process, for one shard.
 func (f *Log) Ends(number uint16) []FeedEnd {
 	if number >= shard.Count {
 		return nil

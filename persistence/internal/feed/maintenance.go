@@ -109,7 +109,7 @@ type trimWrite struct {
 	entries []cutEntry
 	chains  map[chainKey]bool // the chains to which entries belong
 	full    bool              // the write reached its size limit, so more may be left to remove
-	packs   [][]byte          // keys of packs whose entries are all removed
+	packs   [][]byte          // keys of stored index values (packs) that point only to removed entries
 	forget  []cutEntry
 	late    []lateEntry
 }
@@ -118,11 +118,12 @@ type trimWrite struct {
 type cutEntry struct {
 	chain chainKey
 	seq   uint64
-	packs [][]byte // keys of all packs of a chain to forget
+	packs [][]byte // keys of all stored index values (packs) of a chain to forget
 }
 
-// Trim removes a tenant's oldest pages as long as old(time of the page's newest entry, bytes freed so far) is true. It
-// stops after about trimChunk entries and then returns true. It blocks until the removal is stored.
+// Trim removes a tenant's oldest pages, as long as old returns true. old gets the time of a page's newest entry and the
+// bytes freed so far. Trim stops after about trimChunk entries and then returns true. It blocks until the removal is
+// stored.
 func (f *Log) Trim(t presence.TenantID, old func(at time.Time, freed int64) bool) (more bool, err error) {
 	cut := &trimWrite{log: f, tenant: t, chains: make(map[chainKey]bool)}
 	err = f.reader.View(func(txn *badger.Txn) error {
@@ -179,7 +180,7 @@ func cutPage(item *badger.Item) (newest time.Time, entries []cutEntry, size int6
 	return newest, entries, pageSize(int(size)+kv.SumSize, len(entries)), err
 }
 
-// unpacked returns the number of a chain's rows that are not in a pack yet.
+// unpacked returns the number of a chain's index rows that are only in memory.
 func (f *Log) unpacked(k chainKey) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -191,7 +192,8 @@ func (f *Log) unpacked(k chainKey) int {
 	return 0
 }
 
-// collectPacks adds to cut the packs that point only to removed entries, except for the last pack of each chain.
+// collectPacks adds to cut the stored index values (packs) that point only to removed entries. The last pack of each
+// chain is kept.
 func (cut *trimWrite) collectPacks(txn *badger.Txn) error {
 	f := cut.log
 	floors := map[presence.TenantID]uint64{cut.tenant: cut.floor}
@@ -298,7 +300,9 @@ func (h *pending) remove(txn *badger.Txn, t *trimWrite) error {
 		if h.end(c.chain).seq != c.seq {
 			continue
 		}
-		if err := h.packChain(txn, c.chain); err != nil { // the chain's last entry leaves the log, so a pack must record it
+		// The chain's last entry is being removed from the log. Store the chain's index rows now, because they are then
+		// the only record of where it ends.
+		if err := h.packChain(txn, c.chain); err != nil {
 			return err
 		}
 	}
@@ -334,7 +338,8 @@ func (f *Log) stale(oldest uint64) (cuts []cutEntry) {
 	return cuts
 }
 
-// collectForgotten finds all packs of the chains to forget. It leaves the chains that exceed one write for later.
+// collectForgotten finds the stored index values of the chains to forget. If they are too many for one write, it leaves
+// the remaining chains for a later one.
 func (cut *trimWrite) collectForgotten(txn *badger.Txn) error {
 	found := 0
 	for i := range cut.forget {
@@ -355,8 +360,9 @@ func (cut *trimWrite) collectForgotten(txn *badger.Txn) error {
 	return nil
 }
 
-// An entry that arrives before its predecessor is stored separately, as a late entry. Usually a pull supplies the
-// predecessor. If that was lost in a crash, this node adopts the late entry into a chain of its own.
+// An entry that arrives before its predecessor is stored separately, as a late entry. Usually the predecessor is soon
+// fetched from another node. If it was lost in a crash, this node gives the late entry a new number of its own and logs
+// it.
 const (
 	// LateWait is how long a late entry waits for its predecessor.
 	LateWait = 2 * time.Minute
@@ -408,7 +414,8 @@ func (h *pending) resolveLate(txn *badger.Txn, l lateEntry) error {
 	return txn.Delete(lateKey(k, l.write.entry.Seq))
 }
 
-// adopt renumbers another node's entry, making it the next in this process's own chain for such entries.
+// adopt gives another node's entry a new origin and number. The origin is the one that this process reserves for such
+// entries.
 func (h *pending) adopt(e FeedEntry) FeedEntry {
 	e.Origin = h.shared.adopts
 	e.Seq, e.Prev = number(h.end(chainKey{e.User.Shard(), e.Origin}).seq, h.shared.now())

@@ -68,7 +68,7 @@ func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, To
 type cursor struct {
 	extent
 	at          uint64
-	approximate bool // at may fall between two entries
+	approximate bool // the position in at need not be that of an entry, and may fall between two
 }
 
 // place converts a token, which another node may have issued, into a position in this node's log.
@@ -235,7 +235,8 @@ func (f *Log) Arrived(ctx context.Context, t presence.TenantID, after uint64) er
 	}
 }
 
-// wait returns a channel that is closed when the tenant's log grows beyond the bounds x, or is invalidated by a gap.
+// wait returns a channel that is closed when the tenant's log grows beyond the bounds x, or when a gap in the feed
+// invalidates all tokens.
 func (f *Log) wait(t presence.TenantID, x extent) (<-chan struct{}, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 const (
 	tokenVersion = 2
 	tokenHead    = 1 + kv.TenantSize + 8 + 8
-	tokenSize    = tokenHead + 4 // size of a token without marks
+	tokenSize    = tokenHead + 4 // size of a token that has no positions in other nodes' logs
 	maxToken     = tokenSize + maxMarks*markSize
 )
 
@@ -133,7 +133,8 @@ type peerMark struct {
 // notHeld is the value of Log.held for a shard that this node does not hold. It is greater than any epoch.
 const notHeld = 1<<32 - 1
 
-// Holds tells the log which shards this node holds (by default all). Complete applies only to those.
+// Holds tells the log which shards this node holds (by default all). What Complete records applies only to those
+// shards.
 func (f *Log) Holds(shards shard.Set) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -148,7 +149,7 @@ func (f *Log) Holds(shards shard.Set) {
 	}
 }
 
-// heldSince returns the epoch since which this node has held all of the shards. The caller holds mu.
+// heldSince returns the value that f.epoch had when this node began to hold all of the shards. The caller holds mu.
 func (f *Log) heldSince(shards *shard.Set) (since uint32) {
 	for shard, epoch := range f.held {
 		if epoch > since && shards.Has(uint16(shard)) {
@@ -158,8 +159,8 @@ func (f *Log) heldSince(shards *shard.Set) (since uint32) {
 	return since
 }
 
-// peerMarks appends to seen, for each peer, how much of the peer's log is contained in this log up to position at. It
-// ignores marks made before the given epoch. The caller holds mu.
+// peerMarks appends one FeedMark for each peer to seen. It says how much of the peer's log is contained in this node's
+// log up to position at. What was recorded before the epoch since is ignored. The caller holds mu.
 func (f *Log) peerMarks(seen []FeedMark, at uint64, since uint32) []FeedMark {
 	for node, list := range f.peers {
 		i, found := slices.BinarySearchFunc(list, at, func(m peerMark, at uint64) int { return cmp.Compare(m.at, at) })
@@ -229,7 +230,8 @@ func (f *Log) forgetPeer() {
 	delete(f.peers, oldest)
 }
 
-// marks returns the encoded marks for a reader's next token, given its previous token and its new position in this log.
+// marks returns the positions in other nodes' logs for a reader's next token, encoded. after is the reader's previous
+// token, and at is its new position in this node's log.
 func (f *Log) marks(after Token, at uint64) string {
 	seen := make([]FeedMark, 0, 8)
 	for i := 0; i < len(after.marks); i += markSize {
@@ -244,7 +246,8 @@ func (f *Log) marks(after Token, at uint64) string {
 	return packMarks(seen, f.node)
 }
 
-// packMarks encodes the highest mark of each other node. Above maxMarks nodes, it keeps those with the highest marks.
+// packMarks encodes the highest log position of each other node. If there are more than maxMarks nodes, it keeps those
+// with the highest positions.
 func packMarks(seen []FeedMark, self uint64) string {
 	slices.SortFunc(seen, func(a, b FeedMark) int {
 		return cmp.Or(cmp.Compare(a.Node, b.Node), -cmp.Compare(a.Seen, b.Seen))

@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	// entryHeader is the size of the fields before an entry's messages.Change: a checksum, which only late entries
-	// store, and then the time in Unix ms, the previous position, Origin, Seq and Prev.
+	// entryHeader is the size of the fields that precede an entry's messages.Change. They are a checksum, the time in
+	// Unix ms, the position of the previous entry, Origin, Seq and Prev. The checksum is stored only with an entry that
+	// waits for its predecessor.
 	entryHeader = kv.SumSize + 5*8
 	// clockMargin is the clock difference to allow for when comparing the times of two nodes.
 	clockMargin = 10 * time.Second
@@ -112,7 +113,8 @@ func (f *Log) Number(w *Encoded) {
 	}
 }
 
-// number returns Seq and Prev for the entry that follows number last. Prev is 0 if that is too old to be remembered.
+// number returns Seq and Prev for the entry that follows the entry numbered last. Prev is 0 if that entry is so old
+// that other nodes may have forgotten it.
 func number(last uint64, now time.Time) (seq, prev uint64) {
 	if last >= Position(now.Add(chainSlack-ChainLifetime)) {
 		prev = last
@@ -145,7 +147,8 @@ func (f *Log) Begin() {
 func (f *Log) Append(b *writer.Batch, w *Encoded) error { return f.batch.put(b.Txn, w, *w.entry) }
 
 // AppendRemote adds another node's entry to the batch. It ignores a duplicate, and sets the entry aside if its
-// predecessor is missing. An unnumbered entry gets a number here, unless the user's stored state has its version.
+// predecessor is missing. An entry without a number gets one here. But if its version equals stored, the version of the
+// user's stored state, it is dropped as a duplicate.
 func (f *Log) AppendRemote(b *writer.Batch, w *Encoded, stored presence.Version) error {
 	h, txn, e := f.batch, b.Txn, *w.entry
 	switch {
@@ -262,8 +265,8 @@ func (h *pending) writePage(txn *badger.Txn, t presence.TenantID, log *tenantLog
 	return err
 }
 
-// jump handles a gap marker by advancing the chain past the missing entries. If current readers may have needed those
-// entries, it invalidates all tokens, so that the readers resync.
+// jump handles a marker for entries that the sender has already removed, by advancing their chain past them. If current
+// readers may have needed those entries, it invalidates all tokens, so that the readers resync.
 func (h *pending) jump(txn *badger.Txn, e *FeedEntry) error {
 	k := chainKey{uint16(e.Version), e.Origin}
 	if e.Version >= shard.Count || e.Origin == 0 || e.Seq <= h.end(k).seq || h.forgotten(e.Seq) {
@@ -273,7 +276,8 @@ func (h *pending) jump(txn *badger.Txn, e *FeedEntry) error {
 		h.since = h.take()
 	}
 	h.grow(k, row{seq: e.Seq})
-	return h.packChain(txn, k) // no log contains this row, so it could not be rebuilt
+	// Store the index row at once. It has no entry in any log, so a restart could not rebuild it.
+	return h.packChain(txn, k)
 }
 
 // CutOff removes a tenant's log up to and including an unreadable page or a gap. Readers before it get ErrResync.
@@ -304,7 +308,7 @@ func (f *Log) CutOff(b *writer.Batch, bad *kv.Unreadable) error {
 	return nil
 }
 
-// Finish writes the batch's remaining pages, the new extents of the logs, and any packs that are due.
+// Finish writes the batch's remaining pages, the new bounds of the logs, and any index rows that are due to be stored.
 func (f *Log) Finish(b *writer.Batch) error {
 	h, txn := f.batch, b.Txn
 	if err := h.pack(txn); err != nil {

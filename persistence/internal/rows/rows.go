@@ -147,7 +147,8 @@ func (t Table) scan(txn *badger.Txn, prefix []byte, each func(*messages.Row) err
 	for it.Rewind(); it.Valid(); it.Next() {
 		r, err := open(it.Item())
 		if err == nil {
-			err = each(r) // outside kv.Open, which would mistake a panic in the callback for a damaged value
+			// Call each outside kv.Open, which would mistake a panic in the callback for a damaged value.
+			err = each(r)
 		}
 		if err = t.Reader.SkipUnreadable(err); err != nil {
 			return err
@@ -183,8 +184,8 @@ func (t Table) Get(key []byte) (r *messages.Row, err error) {
 	return r, err
 }
 
-// attach loads the attachment of a stored row. If that is lost, it returns nil and deletes the row, so that another
-// node's copy can replace it.
+// attach loads the attachment of a stored row. If the attachment is lost, it returns nil and deletes the row, so that
+// another node's copy can replace the row.
 func (t Table) attach(txn *badger.Txn, r *messages.Row) (*messages.Row, error) {
 	if len(r.Attachment) == 0 {
 		return r, nil

@@ -385,8 +385,9 @@ type mergedValue struct {
 	blocks      bool // the user has blocks, or gets them with this commit
 }
 
-// prepare does the merge in the caller's goroutine if the stored value is cached. The writer uses the result unless the
-// value has changed since. Errors are ignored, because the writer then repeats the merge and reports them.
+// prepare merges a commit ahead of time, in the caller's goroutine, if the user's stored value is cached. The writer
+// uses the result unless the stored value has changed since. Errors are ignored, because the writer then repeats the
+// merge and reports them.
 func (t *Table) prepare(c *userWrite) {
 	if !c.writesPresence {
 		return
@@ -473,7 +474,8 @@ func (a *separateElement) write(b *writer.Batch, c *userWrite) error {
 	return c.table.put(b, &badger.Entry{Key: a.key, Value: a.value}, digestDelta+merge.Term(c.hash, a.element.Key, a.element.Stamp))
 }
 
-// wins breaks a tie of stamps: it reports whether the element replaces the stored one, which is encoded in payload.
+// wins decides between two copies of an element that have the same stamp. It reports whether a's element replaces the
+// stored one, which is encoded in payload.
 func (a *separateElement) wins(payload []byte) (bool, error) {
 	old, err := decodeElement(payload)
 	if err != nil {
@@ -539,7 +541,7 @@ func (r Refused) Error() string {
 type mergeWrite struct {
 	table   *Table
 	changes []*userWrite
-	places  []int // for each element of changes, its index in changed
+	places  []int // for each element of changes, the index of its commit in Merge's argument and in changed
 	feed    []*feed.Encoded
 	changed []bool
 	refused Refused

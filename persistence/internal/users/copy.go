@@ -83,7 +83,8 @@ func readHave(have []byte) (map[uint64]uint64, error) {
 
 // Differing returns a page of the data that another store lacks in a shard. See persistence.Store.Differing.
 func (t *Table) Differing(shard uint16, have []byte, after presence.UserID, ends []feed.FeedEnd, maxBytes int) (Part, error) {
-	root, known := t.Digests.Root(shard) // read first, so that the page is at least as new as root
+	// Read the digest before the page, so that the page is at least as new as the digest.
+	root, known := t.Digests.Root(shard)
 	if !known {
 		return Part{}, ErrUnread
 	}
@@ -154,7 +155,8 @@ func (w *userKeys) begin(txn *badger.Txn, shard []byte, after presence.UserID) {
 		}
 		from = append(from[:len(from):len(from)], after.Tenant[:]...)
 		from = append(from, after.MRI...)
-		w.its[i].Seek(append(from, 1)) // skips the user's own keys, in which a 0 follows the MRI
+		// Seek past the user's own keys. In those, the MRI is followed by a 0 byte or by nothing.
+		w.its[i].Seek(append(from, 1))
 	}
 }
 

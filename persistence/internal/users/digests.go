@@ -17,7 +17,7 @@ import (
 
 const (
 	scanPiece    = time.Millisecond // how long the writer scans keys before it returns to its queue of writes
-	scanRest     = 4                // while writes are waiting, pause for this multiple of the time just spent scanning
+	scanRest     = 4                // while writes are waiting, pause this many times as long as the last scan took
 	ScanPeriod   = 10 * time.Millisecond
 	maxAsked     = 1024 // limit of waiting scan requests
 	scanAtATime  = 16   // keys to scan between two readings of the clock
@@ -151,8 +151,8 @@ func (d *Digests) setIdle(idle bool) {
 	d.idle = idle
 }
 
-// Pending reports whether Work has something to do. After the store has failed it never has, because Work could not
-// finish it and the writer would call it without a pause.
+// Pending reports whether Work has something to do. It is always false after the store has failed. Work could not
+// finish anything then, and the writer would call it in a busy loop.
 func (d *Digests) Pending() bool {
 	if d.cfg.Failure.Err() != nil {
 		return false
@@ -248,7 +248,8 @@ func (d *Digests) read(shard uint16, until time.Time) error {
 		}
 		d.scan = nil
 		d.set(c.shard, c.sum)
-		if c.after == nil { // the shard is empty, so use one seek to also finish the empty shards after it
+		// This shard is empty. One seek finds the next shard that has data, and all shards in between get the digest 0.
+		if c.after == nil {
 			for empty, end := c.shard+1, nextUsedShard(txn, c.shard+1); empty < end; empty++ {
 				d.set(empty, 0)
 			}

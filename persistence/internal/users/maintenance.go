@@ -74,7 +74,8 @@ func (d *dropWrite) remove(b *writer.Batch, k kv.Kind, n *int) error {
 			return nil
 		}
 		sum, err := digestOf(it.Item())
-		if kv.AsUnreadable(err) != nil { // delete it anyway; its share of the digest is unknown, so rescan
+		// Delete an unreadable value too. Its share of the shard's digest is unknown, so the digest must be recomputed.
+		if kv.AsUnreadable(err) != nil {
 			d.table.Rescan(b, d.shard)
 			err = nil
 		}
@@ -243,7 +244,8 @@ func hasBlocks(b *writer.Batch, u presence.UserID) bool {
 	return it.Valid()
 }
 
-// completeSoon queues the repair of a presence value that the first release truncated. Until then, reads repair it too.
+// completeSoon queues the repair of a presence value that Rollcall's first release stored truncated. Until the repair
+// is stored, each read completes the value in memory.
 func (t *Table) completeSoon(item *badger.Item) {
 	if kv.Kind(item.Key()[0]) == kv.KindPresence && kv.IsShort(item) {
 		t.writer.Post(completeWrite{t, item.KeyCopy(nil)})
@@ -261,7 +263,8 @@ func (c completeWrite) Apply(b *writer.Batch, _ int) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if user.Wake.IsZero() { // the state was computed from a misread record, so have it computed again
+	// The stored state was computed from a misread record. Setting a wake time makes a node compute it again.
+	if user.Wake.IsZero() {
 		user.Wake = b.Now
 	}
 	if err := c.table.rewrite(b, c.key, &user, 0); err != nil {

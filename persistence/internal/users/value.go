@@ -44,7 +44,9 @@ func (t *Table) cached(key []byte, hash uint64) (u storedUser, value []byte) {
 	if value = t.cache.get(hash); value == nil {
 		return u, nil
 	}
-	payload, err := kv.Unseal(key, value) // fails if another user has the same hash
+	// The cache is keyed by hash. If the value is that of another user with the same hash, its checksum does not match
+	// this key.
+	payload, err := kv.Unseal(key, value)
 	if err == nil {
 		u, err = readStored(key, payload)
 	}
@@ -205,7 +207,8 @@ func (h *head) spent(now time.Time) bool {
 	}
 	e := presence.Element{Key: presence.Key(h.key), Stamp: h.stamp, Expires: h.expires}
 	if h.kept != 0 {
-		e.Value = presence.Block{} // a placeholder: only leased sessions are treated differently
+		// Any value will do for merge.Spent, except that it must see whether a session is leased.
+		e.Value = presence.Block{}
 		if bytes.HasPrefix(h.key, []byte(presence.KindSession)) {
 			e.Value = presence.Session{Leased: leased(h.value)}
 		}

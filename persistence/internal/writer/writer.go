@@ -293,9 +293,9 @@ func sizeOf(ops []*Write) (bytes int) {
 	return bytes
 }
 
-// nextBatch splits the queue into a batch, whose length the last argument limits, and the remainder. Small writes all
-// qualify. Large ones get room bytes: first the oldest, then those that hold up small writes, then the rest. Writes to
-// the same shard keep their order.
+// nextBatch splits the queue into the next batch, of no more than most writes, and the remainder. Any small write may
+// join the batch. Large writes share room bytes, in this order: the oldest one, then those that hold up small writes to
+// the same shard, then the rest. Writes to the same shard keep their order.
 func nextBatch(queue []*Write, room, most int) (now, later []*Write) {
 	var large, awaited, held shard.Set
 	for _, op := range queue {
@@ -534,11 +534,14 @@ func (w *Writer) Pad(bytes int64) error { return w.Await(padWrite(bytes/padSize 
 
 const padSize = 256 << 10
 
-// padWrite writes the same key this many times and then deletes it. That fills Badger's write-ahead log.
+// padWrite is a Step that writes filler under the same key, as many times as its value says, and then deletes the key.
+// That fills Badger's write-ahead log.
 type padWrite int
 
 func (p padWrite) Apply(b *Batch, part int) (int, error) {
-	if err := b.Room(b.page.Room); err != nil { // each part needs an empty transaction
+	// Ask for the batch's whole capacity, which only an empty transaction has. So each write of filler, and the final
+	// deletion, starts a new transaction.
+	if err := b.Room(b.page.Room); err != nil {
 		return part, err
 	}
 	if part == int(p) {
