@@ -34,7 +34,8 @@ func groupResource(g *directory.Group) object {
 // that lacks the attribute.
 func members(s *directory.Snapshot, group string) []any {
 	list := []any{}
-	page, _ := s.People(directory.Query{Group: group, Source: directory.SCIM, Inactive: true}) // the query fails only if the group no longer exists, which leaves the list empty
+	// The query fails only if the group no longer exists, which leaves the list empty.
+	page, _ := s.People(directory.Query{Group: group, Source: directory.SCIM, Inactive: true})
 	for i := range page.Items {
 		list = append(list, object{"value": page.Items[i].SourceID, "display": page.Items[i].Name()})
 	}

@@ -236,8 +236,8 @@ func (l *Log) markFormat() error {
 const (
 	halfWritten = ".new"
 
-	// keepStart is how much longer than the retention period one of a user's records is kept: the one that says what
-	// the user's state was at the start of that period.
+	// keepStart is how long at most one of a user's records is kept beyond the retention period: the one that says
+	// what the user's state was at the start of that period.
 	keepStart = 7 * 24 * time.Hour
 	// keepErasure is how long an erasure is kept: longer than any record that it hides.
 	keepErasure = presence.MaxHistory + keepStart

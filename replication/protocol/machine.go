@@ -449,8 +449,8 @@ func (m *Machine) Compare(now time.Time, member Member, shard uint16) {
 		return
 	}
 	p.toCompare.Add(shard)
-	// A shard is normally pulled only when its digests differ twice, since one difference may be a commit in flight.
-	// Here the difference is known to be real, so count the first one as already seen.
+	// A shard that was caught up is normally pulled only when its digests differ twice, since one difference may be a
+	// commit in flight. Here the difference is known to be real, so count the first one as already seen.
 	p.differedOnce.Add(shard)
 	m.wakeOutdated = true
 }
