@@ -104,6 +104,9 @@ func (c *Credentials) Reload() {
 // Refused reports whether the node keeps its previous certificates because the files are invalid or would cut it off.
 func (c *Credentials) Refused() bool { return c.refused.Load() }
 
+// Certificate returns the certificate that the node presents to its peers. The caller must not change it.
+func (c *Credentials) Certificate() *tls.Certificate { return &c.current.Load().certificate }
+
 type secretFiles struct{ ca, node, key []byte }
 
 func (c *Credentials) read() (f secretFiles, sum [sha256.Size]byte, err error) {

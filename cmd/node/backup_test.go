@@ -15,10 +15,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/alecthomas/kong"
 
+	"rollcall/cmd/internal/display"
+	"rollcall/cmd/node/internal/backupcmd"
+	"rollcall/cmd/node/internal/backupfile"
 	"rollcall/cmd/serve"
 	"rollcall/internal/admin"
 )
@@ -373,7 +377,7 @@ func TestGoingBackInTimeCanKeepErasuresAndRevocations(t *testing.T) {
 	o.has(restore(Restore{Data: dir + "/plain", Files: []string{monday}}), "! .*erased, revoked or deactivated after .* is back.*--reapply")
 	o.has(restore(Restore{Data: dir + "/swapped", Files: []string{tuesday}, Reapply: []string{monday}}), "not later than the backup")
 	o.has(restore(Restore{Data: data, Files: []string{monday}, Replace: true}), "another process")
-	const applied = "applied again: 2 erasures, 1 revocation, 2 revoked API keys, 2 deactivations\n<nil>"
+	const applied = "applied again: 2 erasures, 1 revocation, 2 revoked API keys, 2 deactivations\n! Whatever .* is still undone.*\n<nil>"
 	o.has(restore(Restore{Data: dir + "/amended", Files: []string{monday}, Reapply: []string{tuesday}}), applied)
 	if err := o.Close(); err != nil {
 		t.Fatal(err)
@@ -390,5 +394,43 @@ func TestGoingBackInTimeCanKeepErasuresAndRevocations(t *testing.T) {
 	o.has(o.run("directory status"), "2 deactivated")
 	if now := operator(o, "GET", "backup", ""); strings.Contains(now, "secret") || !strings.Contains(now, "as on Monday") || strings.Contains(now, "Tuesday") {
 		t.Errorf("the restored node has %q", now)
+	}
+}
+
+// The directory of a node that died early lacks the later revocation, and the time in the warning must show that.
+func TestReapplyReportsHowRecentItsDataIs(t *testing.T) {
+	dir := t.TempDir()
+	died, ran, monday := filepath.Join(dir, "died"), filepath.Join(dir, "ran"), filepath.Join(dir, "monday")
+	revokeAndStop := func(o operated, user string) (before, after time.Time) {
+		before = time.Now().Truncate(time.Millisecond)
+		status, answer := request(t, "PUT", o.Admin+"/admin/v1/revocations?user="+user, "", "")
+		o.has(fmt.Sprint(status, answer, o.Close()), "(?s)^200.*<nil>$")
+		return before, time.Now()
+	}
+	o := operate(t, died, nil)
+	backedUp(t, Backup{Admin: []string{o.Admin}, Output: monday})
+	whole, err := os.ReadFile(monday)
+	var verified bytes.Buffer
+	twice := &backupfile.Inputs{Stdin: bytes.NewReader(bytes.Repeat(whole, 2))}
+	defer twice.Close()
+	err = errors.Join(err, backupcmd.Verify(t.Context(), twice, []string{"-"}, "", &verified))
+	o.has(fmt.Sprint(verified.String(), err), `intact: 1 node\b.*\n<nil>`)
+	beforeBob, afterBob := revokeAndStop(o, "bob")
+	beforeCarol, afterCarol := revokeAndStop(operate(t, ran, nil), "carol")
+	for _, tt := range []struct {
+		newer    []string
+		from, to time.Time
+	}{{[]string{died}, beforeBob, afterBob}, {[]string{ran, died}, beforeCarol, afterCarol}} {
+		var said bytes.Buffer
+		r := backupcmd.Restore{Data: t.TempDir(), Files: []string{monday}, Reapply: tt.newer}
+		result, err := r.Run(t.Context(), nil, display.NewProgress(&said))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := result.Reapplied
+		if got.Revocations != len(tt.newer) || got.Until.Before(tt.from) || got.Until.After(tt.to) {
+			t.Errorf("%v gives %+v, want a time from %s to %s", tt.newer, got, tt.from, tt.to)
+		}
+		o.has(said.String(), "(?s)died: its last change .* is from 2.*after "+regexp.QuoteMeta(display.Time(got.Until))+" is still undone")
 	}
 }

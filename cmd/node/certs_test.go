@@ -18,7 +18,7 @@ func TestCerts(t *testing.T) {
 	if err := c.run(&out, now); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"NEW authority", "ca-key.pem", "node n1: copy " + filepath.Join(dir, "n1"), "2030-01-04"} {
+	for _, want := range []string{"NEW authority", "Replacing the authority", "ca-key.pem", "node n1: copy " + filepath.Join(dir, "n1"), "2030-01-04"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in %q", want, out.String())
 		}

@@ -15,6 +15,7 @@ import (
 	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/cmd/node/internal/checkup"
 	"rollcall/gateway"
+	"rollcall/internal/pause"
 )
 
 // Drain holds the flags of the drain command.
@@ -24,12 +25,43 @@ type Drain struct {
 	JSON               bool `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
-// Run drains the node and prints its progress. It fails if the drain times out with shards or clients left.
+// Run drains the node, prints its progress, and waits until it has ended. It fails if the drain times out with shards or clients left.
 func (d *Drain) Run(ctx context.Context) error {
 	if err := d.Check(ctx, &d.Client); err != nil {
 		return err
 	}
-	return d.run(ctx, os.Stdout)
+	if err := d.run(ctx, os.Stdout); err != nil {
+		return err
+	}
+	// A command that "docker exec" or "kubectl exec" has started has no parent. It would be killed when the node ends.
+	if os.Getppid() != 0 && !d.awaitEnd(ctx) {
+		display.Line(os.Stderr, "! The node is drained, but its process was not seen to end.")
+	}
+	return nil
+}
+
+// After a drain the command asks every endPoll whether the node still runs, for at most endWait.
+const (
+	endPoll = 50 * time.Millisecond
+	endWait = 15 * time.Second
+)
+
+// awaitEnd reports whether the drained node has ended in time. A node keeps its admin port bound until then, so a request
+// to it fails no earlier. One failure is not enough, because the node first closes the connections that it has accepted.
+func (d *Drain) awaitEnd(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, endWait)
+	defer cancel()
+	for failures := 0; failures < 2; {
+		if _, err := d.Do(ctx, http.MethodGet, "/livez"); err == nil {
+			failures = 0
+		} else if !errors.Is(err, context.DeadlineExceeded) {
+			failures++
+		}
+		if pause.For(ctx, endPoll) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // drainSilence is how long to wait for the next progress report. A draining node sends one every second.

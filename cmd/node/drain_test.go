@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -18,6 +19,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -173,6 +175,24 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 		}
 	}
 	b.end(t, syscall.SIGTERM) // the last node has nobody to hand its shards to
+}
+
+func TestDrainReturnsWhenTheNodeHasEnded(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=30s")
+	b := joined(t, dir, "b", "--join="+a.gossip)
+	settled(t, a, b, joined(t, dir, "c", "--join="+a.gossip))
+	if err := (&Drain{Client: adminapi.Client{Admin: a.admin}}).Run(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	store, err := persistence.OpenExisting(persistence.Config{Dir: filepath.Join(dir, "a"), Ballast: -1})
+	if err != nil {
+		t.Fatalf("the node could not start again yet: %v", err)
+	}
+	if err := errors.Join(store.Close(), a.ended(t)); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestSecondSignalEndsADrainAtOnce(t *testing.T) {

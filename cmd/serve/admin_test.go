@@ -3,10 +3,13 @@ package serve
 import (
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"rollcall/gateway"
 )
 
 // succeeds returns the body of an answer, and whether its status is 2xx.
@@ -46,5 +49,25 @@ func TestAdminListenerRefusesWebhookCalls(t *testing.T) {
 	}
 	if answer, _ := succeeds(t, http.MethodGet, m.URL+"/v1.0/me/presence", token, ""); !strings.Contains(answer, "back at 3") {
 		t.Errorf("the user was erased: %s", answer)
+	}
+}
+
+func TestHeldPortOutlivesItsListener(t *testing.T) {
+	l, err := gateway.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	release := holdPort(l)
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatalf("the port is not held: %v", err)
+	}
+	defer func() { _ = c.Close() }()
+	release()
+	if _, err := c.Read(make([]byte, 1)); err == nil {
+		t.Error("the connection has outlived the port")
 	}
 }

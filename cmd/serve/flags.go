@@ -98,7 +98,7 @@ func (m *Main) wait(ctx context.Context) error {
 	select {
 	case <-m.node.Drained():
 		_, err := m.node.Drain(context.Background(), nil) // the drain is over; this only fetches its result
-		return errors.Join(err, m.Close())
+		return errors.Join(err, m.closeDrained())
 	case err := <-m.Failed:
 		return m.closeAfterFailure(err)
 	}

@@ -24,6 +24,8 @@ type live struct {
 	public, admin listenerTLS // their files are guarded by mu
 	adminTokens   atomic.Pointer[[]string]
 	refused       atomic.Bool // the last reload failed
+	brokenFile    atomic.Bool // a file that needs no reload was invalid when it was last read
+	peerFiles     keyPair
 
 	mu          sync.Mutex // held during a reload
 	input       settings.Input
@@ -42,7 +44,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	l.mu.Lock() // the admin listener answers before m.node is set
 	defer l.mu.Unlock()
 	l.input, l.settings, l.implicitDev = s.input, slices.Clone(s.settings), s.implicitDev()
-	l.tokenFile = s.AdminTokenFile
+	l.tokenFile, l.peerFiles = s.AdminTokenFile, peerPair(s)
 	var errPublic, errAdmin error
 	c.Server.TLS, errPublic = l.public.open(publicPair(s))
 	c.Server.AdminTLS, errAdmin = l.admin.open(adminPair(s))
@@ -90,9 +92,9 @@ func (l *live) inForce() []gateway.SettingReport {
 
 func (l *live) observe(r prometheus.Registerer) {
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "rollcall_config_last_reload_successful", Help: "0 if the last reload was refused: the next start would fail too. The log says why.",
+		Name: "rollcall_config_last_reload_successful", Help: "0 if the last reload or a changed file was refused: the next start would fail too. The log says why.",
 	}, func() float64 {
-		if l.refused.Load() {
+		if l.refused.Load() || l.brokenFile.Load() {
 			return 0
 		}
 		return 1
@@ -136,8 +138,8 @@ func (m *Main) reread(expectFile string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	m.userIDs.save()
-	public, errPublic := l.public.files.renewed(l.public.current.Load())
-	admin, errAdmin := l.admin.files.renewed(l.admin.current.Load())
+	public, errPublic := m.renewed(&l.public, l.public.files)
+	admin, errAdmin := m.renewed(&l.admin, l.admin.files)
 	m.useCertificate(&l.public, public)
 	m.useCertificate(&l.admin, admin)
 	tokens, errTokens := ReadAdminTokens(l.tokenFile)
@@ -151,6 +153,7 @@ func (m *Main) reread(expectFile string) {
 			m.log.Error("a changed file could not be loaded; keeping its previous contents", "error", err)
 		}
 	}
+	l.brokenFile.Store(l.fileError != "")
 }
 
 // useExpect gives the node the number of members in the file at path, unless path is empty.

@@ -46,8 +46,8 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 		return r, err
 	}
 	publicFiles, adminFiles := l.public.filesAfter(publicPair(next)), l.admin.filesAfter(adminPair(next))
-	public, errPublic := publicFiles.renewed(l.public.current.Load())
-	admin, errAdmin := adminFiles.renewed(l.admin.current.Load())
+	public, errPublic := m.renewed(&l.public, publicFiles)
+	admin, errAdmin := m.renewed(&l.admin, adminFiles)
 	tokens, errTokens := ReadAdminTokens(next.AdminTokenFile)
 	if err := errors.Join(errPublic, errAdmin, errTokens); err != nil {
 		return r, next.settings.Locate(err)
@@ -58,6 +58,7 @@ func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
 	_ = m.log.set(next.LogFlags) // Verify has checked these flags
 	m.node.Reconfigure(next.limits(), withOrigin(next.Origin, m.page))
 	l.public.files, l.admin.files, l.tokenFile = publicFiles, adminFiles, next.AdminTokenFile
+	l.brokenFile.Store(false)
 	m.warn(next.Warnings())
 	if !m.dev && len(next.Issuer) > 0 {
 		m.userIDs.use(next.schemes())

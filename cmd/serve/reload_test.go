@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"rollcall/cluster/devca"
 	"rollcall/gateway/auth/devissuer"
 )
 
@@ -176,5 +178,47 @@ func TestARenewedCertificateIsServed(t *testing.T) {
 	reloaded(t, m, "", "{[] [tls-cert tls-key]}")
 	if !serves(third) {
 		t.Error("the certificate of the new files is not served")
+	}
+}
+
+func TestBrokenTokenFileCountsAsARefusedReload(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const token = "Zm9yIHRoZSB0ZXN0IG9ubHk"
+	save(t, "tokens", token)
+	m := configured(t, "admin-token-file: tokens")
+	for successful, text := range []string{"short", token} {
+		save(t, "tokens", text)
+		m.reread("")
+		wantGauge(t, m, "rollcall_config_last_reload_successful", int64(successful))
+	}
+}
+
+func TestListenersTakeTheNodesCertificateOnlyWhenItsPeersDo(t *testing.T) {
+	t.Chdir(t.TempDir())
+	issue := func(dir string) {
+		if err := devca.Write(devca.Request{Dir: dir, Cluster: "rollcall", Nodes: []devca.Node{{Name: "n1"}}, Now: time.Now(), Valid: time.Hour}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	issue("ours")
+	issue("other")
+	const file = "gossip-listen: 127.0.0.1:0\nsecrets: ours/n1\nadmin-tls-cert: ours/n1/node.pem\nadmin-tls-key: ours/n1/node-key.pem\ndev: true\n"
+	m := configured(t, file)
+	first := m.live.admin.current.Load()
+	for _, name := range []string{"node.pem", "node-key.pem"} {
+		if err := os.Rename("other/n1/"+name, "ours/n1/"+name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.reread("")
+	m.node.PeerCredentials.Reload()
+	if m.reread(""); m.live.admin.current.Load() != first {
+		t.Error("the admin listener serves a certificate that the node has refused for its peers")
+	}
+	issue("ours")
+	m.node.PeerCredentials.Reload()
+	m.reread("")
+	if now := m.live.admin.current.Load(); now == first || !sameChain(now, m.node.PeerCredentials.Certificate()) {
+		t.Error("the admin listener does not serve the renewed certificate")
 	}
 }

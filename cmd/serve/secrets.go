@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +27,11 @@ type keyPair struct {
 
 func publicPair(s *Flags) keyPair { return keyPair{"--tls", s.TLSCert, s.TLSKey} }
 func adminPair(s *Flags) keyPair  { return keyPair{"--admin-tls", s.AdminTLSCert, s.AdminTLSKey} }
+
+// peerPair names the files of the certificate for traffic between nodes.
+func peerPair(s *Flags) keyPair {
+	return keyPair{"--secrets", filepath.Join(s.Secrets, "node.pem"), filepath.Join(s.Secrets, "node-key.pem")}
+}
 
 // read loads the key pair. It returns nil, nil unless both files are named.
 func (p keyPair) read() (*tls.Certificate, error) {
@@ -57,12 +63,30 @@ func expired(c *tls.Certificate) bool { return time.Now().After(c.Leaf.NotAfter)
 func (p keyPair) renewed(current *tls.Certificate) (*tls.Certificate, error) {
 	next, err := p.read()
 	switch {
-	case next == nil || slices.EqualFunc(current.Certificate, next.Certificate, bytes.Equal):
+	case next == nil || sameChain(current, next):
 		return nil, err
 	case expired(next):
 		return nil, fmt.Errorf("%s-cert: the new certificate has expired", p.flag)
 	}
 	return next, nil
+}
+
+func sameChain(a, b *tls.Certificate) bool {
+	return slices.EqualFunc(a.Certificate, b.Certificate, bytes.Equal)
+}
+
+// renewed returns the certificate that a listener should change to, or nil. A certificate that is also in the directory
+// of secrets must wait until the node uses it for its peers. One that they do not trust would also cut off the listener's
+// callers, such as the health checks of a load balancer.
+func (m *Main) renewed(l *listenerTLS, files keyPair) (*tls.Certificate, error) {
+	next, err := files.renewed(l.current.Load())
+	if peers := m.node.PeerCredentials; next != nil && peers != nil && !sameChain(next, peers.Certificate()) {
+		// The code that loads the secrets reports files that cannot be read.
+		if offered, _ := m.live.peerFiles.read(); offered != nil && sameChain(next, offered) {
+			return nil, nil
+		}
+	}
+	return next, err
 }
 
 // listenerTLS is the certificate that a listener serves, together with the files that it is reread from.

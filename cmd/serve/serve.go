@@ -33,6 +33,7 @@ type Main struct {
 	Failed <-chan error
 
 	node    *gateway.Node
+	admin   net.Listener // nil if there is no admin listener
 	log     *nodeLog
 	live    live
 	userIDs *userIDFile
@@ -88,7 +89,8 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	if err != nil {
 		return nil, errors.Join(err, closeAll(&c.Server))
 	}
-	m := &Main{URL: c.Base, Failed: failed, log: logs, userIDs: userIDs, dev: dev, drains: cluster != nil && s.DrainTimeout > 0 || s.DrainDelay > 0}
+	m := &Main{URL: c.Base, Failed: failed, log: logs, userIDs: userIDs, dev: dev, admin: c.Server.Admin}
+	m.drains = cluster != nil && s.DrainTimeout > 0 || s.DrainDelay > 0
 	if c.SignIn != nil {
 		m.page = c.SignIn.URL
 		c.Origins = withOrigin(c.Origins, m.page)
@@ -153,6 +155,24 @@ func (m *Main) Close() error {
 	m.live.close()
 	m.userIDs.save()
 	return m.node.Close()
+}
+
+// closeDrained is like Close, but keeps the admin port bound until the store and all other ports are closed. A request
+// that arrives meanwhile fails only then, which tells the drain command that the node has ended.
+func (m *Main) closeDrained() error {
+	defer holdPort(m.admin)()
+	return m.Close()
+}
+
+// holdPort keeps the port of l bound, even if l is closed, until release is called. It does nothing where that is not
+// possible.
+func holdPort(l net.Listener) (release func()) {
+	if tcp, ok := l.(*net.TCPListener); ok {
+		if socket, err := tcp.File(); err == nil {
+			return func() { _ = socket.Close() }
+		}
+	}
+	return func() {}
 }
 
 func loopback(address string) bool {

@@ -7,11 +7,11 @@ import (
 
 // drainRisks returns a sentence for each reason not to take a live node down now.
 func (j *judgement) drainRisks(target Node) []string {
-	risks := []string{}
+	risks := restartRisks(target)
 	add := func(format string, args ...any) { risks = append(risks, fmt.Sprintf(format, args...)) }
 	others := where(j.live, func(n Node) bool { return n.ID != target.ID })
 	if len(others) == 0 {
-		return []string{"No other node runs, so no client would be served."}
+		return append(risks, "No other node runs, so no client would be served.")
 	}
 	for _, n := range others {
 		switch f := n.Figures; {
@@ -40,6 +40,18 @@ func (j *judgement) drainRisks(target Node) []string {
 		add("A single copy of each user would remain.")
 	}
 	return append(risks, j.unsettled()...)
+}
+
+// restartRisks returns a sentence for each reason why a node could not start or join again with its present files.
+func restartRisks(n Node) []string {
+	risks := []string{}
+	if hasFigures(n) && n.Figures.SecretsRefused {
+		risks = append(risks, n.Label()+" has refused the files in its --secrets, and could not rejoin with them. Its log says why.")
+	}
+	if hasFigures(n) && n.Figures.ReloadRefused {
+		risks = append(risks, n.Label()+" has refused its new configuration, and would not start with it. Its log says why.")
+	}
+	return risks
 }
 
 // Node returns the node with the given id, or a zero Node if the report has none.

@@ -139,7 +139,7 @@ func (j *judgement) checkMembers() {
 		case !n.Live():
 			j.checkGone(n)
 		case n.Silent != "":
-			j.add("members", Degraded, "Check its process and CPU, and the gossip and peer ports between the nodes.",
+			j.add("members", Degraded, "Check its process and CPU, the gossip and peer ports between the nodes, and whether its log reports a refused certificate.",
 				"%s gave no answer: %s.", n.Label(), n.Silent)
 		case f != nil && f.Draining, f == nil && n.Leaving:
 			j.add("members", Degraded, "Take no other node down until it is back.", "%s is draining.", n.Label())

@@ -141,6 +141,9 @@ func TestDrainRisks(t *testing.T) {
 		"another drains":       {5, func(v *View) { v.Nodes[1].Figures.Draining = true }, "n2 is draining."},
 		"another wants to":     {5, func(v *View) { v.Nodes[1].Figures.WantsToDrain = true }, "n2 is about to drain."},
 		"an older one drains":  {5, func(v *View) { v.Nodes[1].Figures, v.Nodes[1].Leaving = nil, true }, "n2 is draining."},
+		"refused secrets":      {3, func(v *View) { v.Nodes[0].Figures.SecretsRefused = true }, "n1 has refused the files in its --secrets.*"},
+		"refused reload":       {3, func(v *View) { v.Nodes[0].Figures.ReloadRefused = true }, "n1 has refused its new configuration.*"},
+		"another has refused":  {3, func(v *View) { v.Nodes[1].Figures.ReloadRefused = true }, ""},
 		"another hangs":        {5, func(v *View) { v.Nodes[1].Figures, v.Nodes[1].Silent = nil, "x" }, "n2 gave no answer.*"},
 	} {
 		t.Run(name, func(t *testing.T) {

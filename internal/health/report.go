@@ -87,7 +87,7 @@ type Figures struct {
 	NotReady       string    `json:"notReady,omitempty"` // why the node should get no traffic
 	Draining       bool      `json:"draining"`
 	WantsToDrain   bool      `json:"wantsToDrain"`   // it is checking whether a drain is safe
-	ReloadRefused  bool      `json:"reloadRefused"`  // its configuration file has a mistake
+	ReloadRefused  bool      `json:"reloadRefused"`  // its configuration file, or a file named there, has a mistake
 	SecretsRefused bool      `json:"secretsRefused"` // its certificates or gossip keys on disk are invalid or would cut it off
 	Expect         int       `json:"expect"`
 	MinCopies      int       `json:"minCopies"`

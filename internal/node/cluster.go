@@ -261,7 +261,7 @@ func (n *Node) openPeers(c *Config) (*peers.Peers, error) {
 			return nil, err
 		}
 	}
-	n.cluster.credentials = secrets
+	n.cluster.credentials, n.PeerCredentials = secrets, secrets
 	return peers.Start(peers.Config{
 		System: n.actors.Cluster().System, Cluster: c.Cluster.Name, Self: n.self, Bind: c.Cluster.Peer, Credentials: secrets,
 		Log: n.peerLog(), Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Fatal: c.Fatal,

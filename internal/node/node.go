@@ -112,6 +112,8 @@ const Audience = "api://rollcall"
 
 // Node is a running node.
 type Node struct {
+	PeerCredentials *peers.Credentials // nil if traffic between nodes is not encrypted
+
 	Front *front.Front
 
 	panics     *panics.Log

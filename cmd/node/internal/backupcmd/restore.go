@@ -3,6 +3,7 @@
 package backupcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,9 @@ import (
 	"rollcall/cmd/node/internal/backupfile"
 	"rollcall/cmd/node/internal/reapply"
 	"rollcall/cmd/node/internal/rowcount"
+	"rollcall/messages"
 	"rollcall/persistence"
+	"rollcall/presence"
 )
 
 // Restore describes a restore. Its fields are the flags of the restore command.
@@ -31,7 +34,13 @@ type Restore struct {
 type Restored struct {
 	persistence.RestoreReport
 	rowcount.Count
-	Reapplied *reapply.Count `json:"reapplied,omitempty"` // nil without --reapply
+	Reapplied *Reapplied `json:"reapplied,omitempty"` // nil without --reapply
+}
+
+// Reapplied describes what a restore has taken from the newer data.
+type Reapplied struct {
+	reapply.Count
+	Until time.Time `json:"until"` // neither the backup nor the newer data knows of anything later
 }
 
 // Run creates the data directory, and reports its progress and result to m.
@@ -63,7 +72,7 @@ func (r Restore) Run(ctx context.Context, stdin io.Reader, m *display.Progress) 
 		config.Files = append(config.Files, name)
 	}
 	if len(r.Reapply) > 0 {
-		result.Reapplied = &reapply.Count{}
+		result.Reapplied = &Reapplied{}
 		if config.Amend, *result.Reapplied, err = r.amendments(ctx, in, config.Files, m); err != nil {
 			return result, err
 		}
@@ -106,6 +115,8 @@ func (r *Restored) print(dir string, m *display.Progress) {
 	if c := r.Reapplied; c != nil {
 		m.Printf("applied again: %s, %s, %s, %s", display.Quantity(c.Erasures, "erasure"), display.Quantity(c.Revocations, "revocation"),
 			display.Quantity(c.Keys, "revoked API key"), display.Quantity(c.Deactivations, "deactivation"))
+		m.Printf("! Whatever was erased, revoked or deactivated after %s is still undone, API keys included. "+
+			"If any node ran after that time, restore again with a --reapply for its data directory too.", display.Time(c.Until))
 		return
 	}
 	m.Printf("! Unless this node joins a cluster that has newer data, whatever was erased, revoked or deactivated after %s is back, API keys included. "+
@@ -115,30 +126,33 @@ func (r *Restored) print(dir string, m *display.Progress) {
 func nodeID(node uint64) string { return "n" + strconv.FormatUint(node, 36) }
 
 // amendments compares the backups in files with the newer data that --reapply names.
-func (r Restore) amendments(ctx context.Context, in *backupfile.Inputs, files []string, m *display.Progress) (a persistence.RestoreAmendments, count reapply.Count, err error) {
+func (r Restore) amendments(ctx context.Context, in *backupfile.Inputs, files []string, m *display.Progress) (a persistence.RestoreAmendments, done Reapplied, err error) {
 	old, newer := reapply.NewLedger(), reapply.NewLedger()
 	var restored []backupfile.Part
 	for _, name := range files {
 		m.Update("reading %s", backupfile.Label(name))
 		parts, err := in.Scan(ctx, name, visitor(old))
 		if err != nil {
-			return a, count, err
+			return a, done, err
 		}
 		restored = append(restored, parts...)
 	}
+	done.Until = slices.MinFunc(restored, byTime).Taken
 	for _, name := range r.Reapply {
 		m.Update("reading %s", backupfile.Label(name))
-		parts, err := r.scanNewer(ctx, in, name, visitor(newer), m)
-		if err == nil {
-			err = checkNewer(name, parts, restored)
-		}
+		until, err := r.scanNewer(ctx, in, name, newer, restored, m)
 		if err != nil {
-			return a, count, fmt.Errorf("--reapply: %w", err)
+			return a, done, fmt.Errorf("--reapply: %w", err)
+		}
+		if until.After(done.Until) {
+			done.Until = until
 		}
 	}
-	a, count = newer.Since(old)
-	return a, count, nil
+	a, done.Count = newer.Since(old)
+	return a, done, nil
 }
+
+func byTime(a, b backupfile.Part) int { return a.Taken.Compare(b.Taken) }
 
 func visitor(l *reapply.Ledger) backupfile.Visitor {
 	return backupfile.Visitor{User: l.AddUser, Revocation: l.AddRevocation, Row: l.AddRow}
@@ -153,36 +167,68 @@ func checkNewer(name string, parts, restored []backupfile.Part) error {
 			}
 		}
 	}
-	byTime := func(a, b backupfile.Part) int { return a.Taken.Compare(b.Taken) }
 	if taken := slices.MaxFunc(parts, byTime).Taken; !taken.After(slices.MaxFunc(restored, byTime).Taken) {
 		return fmt.Errorf("%s is as of %s, which is not later than the backup to restore", backupfile.Label(name), display.Time(taken))
 	}
 	return nil
 }
 
-// scanNewer reads a data directory, a backup, or the newest backup in a directory of backups.
-func (r Restore) scanNewer(ctx context.Context, in *backupfile.Inputs, name string, v backupfile.Visitor, m *display.Progress) ([]backupfile.Part, error) {
+// scanNewer adds to l a data directory, a backup, or the newest backup in a directory of backups. It reports and returns
+// the time up to which that data is known to reach.
+func (r Restore) scanNewer(ctx context.Context, in *backupfile.Inputs, name string, l *reapply.Ledger, restored []backupfile.Part, m *display.Progress) (time.Time, error) {
 	if _, err := os.Stat(filepath.Join(name, "identity")); err == nil {
-		return scanStore(ctx, name, v)
+		last, err := scanStore(ctx, name, l)
+		if err == nil {
+			m.Printf("--reapply %s: its last change to a user or revocation is from %s", name, cmp.Or(display.Time(last), "no known time"))
+		}
+		return last, err
 	}
 	name, err := resolve(name, r.Cluster, m)
 	if err != nil {
-		return nil, fmt.Errorf("%w, or a node's data directory", err)
+		return time.Time{}, fmt.Errorf("%w, or a node's data directory", err)
 	}
-	return in.Scan(ctx, name, v)
+	parts, err := in.Scan(ctx, name, visitor(l))
+	if err == nil {
+		err = checkNewer(name, parts, restored)
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	taken := slices.MinFunc(parts, byTime).Taken // a backup is complete only up to its first snapshot
+	m.Printf("--reapply %s: a backup as of %s", backupfile.Label(name), display.Time(taken))
+	return taken, nil
 }
 
-// scanStore reads the data directory of a stopped node as if it were a backup.
-func scanStore(ctx context.Context, dir string, v backupfile.Visitor) ([]backupfile.Part, error) {
+// datingVisitor is like visitor, and also gives the versions of users' data and of revocations to recency.
+func datingVisitor(l *reapply.Ledger, recency *reapply.Recency) backupfile.Visitor {
+	return backupfile.Visitor{
+		User: func(c persistence.Commit) {
+			l.AddUser(c)
+			for _, e := range c.Elements {
+				recency.Add(e.Stamp.Version)
+			}
+		},
+		Revocation: func(r *messages.Revocation) {
+			l.AddRevocation(r)
+			recency.Add(presence.Version(r.Version))
+		},
+		Row: l.AddRow, // each table has its own kind of version, which need not be a time
+	}
+}
+
+// scanStore adds the data directory of a stopped node to l, and returns the time of the last change in it. The times of
+// its files would not do, because every command that opens the store changes them.
+func scanStore(ctx context.Context, dir string, l *reapply.Ledger) (time.Time, error) {
 	s, err := persistence.OpenExisting(persistence.Config{Dir: dir, Ballast: -1, Fatal: func(error) {}})
 	if err != nil {
-		return nil, err
+		return time.Time{}, err
 	}
 	r, w := io.Pipe()
 	go func() {
 		_, err := s.Backup(ctx, w, persistence.BackupHead{Part: 1, Of: 1}, nil)
 		w.CloseWithError(err)
 	}()
-	parts, err := backupfile.Scan(ctx, r, v)
-	return parts, errors.Join(err, r.Close(), s.Close()) // closing the pipe ends the backup, for which the store waits
+	recency := reapply.Recency{Now: time.Now()}
+	_, err = backupfile.Scan(ctx, r, datingVisitor(l, &recency))
+	return recency.Last, errors.Join(err, r.Close(), s.Close()) // closing the pipe ends the backup, for which the store waits
 }

@@ -29,8 +29,9 @@ func verify(ctx context.Context, in *backupfile.Inputs, name, cluster string, m 
 	if err != nil {
 		return err
 	}
-	of := ""
+	of, nodes := "", map[uint64]bool{}
 	for _, p := range parts {
+		nodes[p.Node] = true
 		if p.Cluster != "" && cluster != "" && p.Cluster != cluster {
 			return errors.New(backupfile.Label(name) + " is from cluster " + p.Cluster + ", not from " + cluster)
 		}
@@ -39,6 +40,6 @@ func verify(ctx context.Context, in *backupfile.Inputs, name, cluster string, m 
 		}
 		m.Printf("%s: %d users, %d policies, %s, as of %s", nodeID(p.Node), p.Users, p.Policies, display.Size(p.Bytes), display.Time(p.Taken))
 	}
-	m.Printf("%s is intact: %s%s%s", backupfile.Label(name), display.Quantity(len(parts), "node"), of, rows.Count().Suffix())
+	m.Printf("%s is intact: %s%s%s", backupfile.Label(name), display.Quantity(len(nodes), "node"), of, rows.Count().Suffix())
 	return nil
 }

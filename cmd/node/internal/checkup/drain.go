@@ -20,7 +20,7 @@ import (
 
 // Precaution holds the flags of the drain command that decide what happens if the drain is not safe.
 type Precaution struct {
-	IfSafe bool `xor:"precaution" help:"Refuse if too few members or a single copy would remain, shards are unsettled, or another node is draining. Default: warn, and ask first on a terminal."`
+	IfSafe bool `xor:"precaution" help:"Refuse if too few members or a single copy would remain, shards are unsettled, another node is draining, or the node could not start again. Default: warn, and ask first on a terminal."`
 	Yes    bool `xor:"precaution" help:"Do not ask on a terminal if the drain is not safe."`
 }
 

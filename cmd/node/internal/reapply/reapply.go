@@ -5,6 +5,7 @@ package reapply
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"rollcall/internal/apikey"
 	"rollcall/internal/connectorstore"
@@ -131,4 +132,17 @@ func ownerOf(row *messages.Row) presence.UserID {
 	}
 	u, _ := connectorstore.OwnerOf(row)
 	return u
+}
+
+// Recency finds the time of the last change in a data directory, which records no time at which its node stopped.
+type Recency struct {
+	Now  time.Time // changes with a later time come from a wrong clock, and are ignored
+	Last time.Time // zero until a change was added
+}
+
+// Add notes a change with the given version.
+func (r *Recency) Add(v presence.Version) {
+	if t := time.UnixMilli(v.Millis()); v.Millis() > 0 && t.After(r.Last) && !t.After(r.Now) {
+		r.Last = t
+	}
 }
