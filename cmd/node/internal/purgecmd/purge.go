@@ -27,15 +27,19 @@ func (c *Command) Run(ctx context.Context) error {
 	if err := c.Send(ctx, http.MethodPost, "/admin/v1/purge", nil, &r); err != nil {
 		return err
 	}
-	var lines []string
+	if err := display.Result(os.Stdout, c.JSON, r, describe(r)...); err != nil || len(r.Missing) == 0 {
+		return err
+	}
+	return errors.New("erased data may remain on the nodes that were not purged: run the command again when the cause is gone")
+}
+
+// describe returns a line for each node, and one about the copies that a purge does not reach.
+func describe(r admin.PurgeReport) (lines []string) {
 	for _, name := range r.Purged {
 		lines = append(lines, "purged: "+name)
 	}
 	for _, m := range r.Missing {
 		lines = append(lines, fmt.Sprintf("not purged: %s: %s", cmp.Or(m.Name, m.ID), m.Reason))
 	}
-	if err := display.Result(os.Stdout, c.JSON, r, lines...); err != nil || len(r.Missing) == 0 {
-		return err
-	}
-	return errors.New("erased data may remain on the nodes that were not purged: run the command again when the cause is gone")
+	return append(lines, "Earlier backups are not purged, nor are data directories that were moved aside, such as DIR.broken-TIME and DIR.before-TIME.")
 }
