@@ -42,11 +42,13 @@ func (c *cluster) allowBelongings() (err error) {
 	return err
 }
 
+const erasedNote = "to be erased"
+
 func (b *belongings) bringSecond(ctx context.Context, n *node) (err error) {
 	b.subscription, err = b.subscribe(ctx, n, subscriber)
 	return errors.Join(err,
 		b.send(ctx, n, discreet, http.MethodPut, "/v1/me/settings", `{"lastSeen":false}`),
-		b.publish(ctx, n, erased, `{"source":"note","note":"to be erased"}`),
+		b.publish(ctx, n, erased, `{"source":"note","note":"`+erasedNote+`"}`),
 		b.erase(ctx, n, erased),
 		b.revocation(ctx, n, http.MethodPut, revoked),
 		b.revocation(ctx, n, http.MethodPut, readmitted),

@@ -155,6 +155,9 @@ func (b *belongings) told(ctx context.Context, n *node) (map[string]any, error) 
 		}
 		items := map[string]any{}
 		for _, l := range lines {
+			if strings.Contains(fmt.Sprint(l.Item["note"]), erasedNote) {
+				continue // a release still serves the entry of an erased user; today's program must not
+			}
 			items[fmt.Sprint(l.Item["user"], " ", l.Item["version"])] = l.Item
 		}
 		all["the feed after "+after] = items
