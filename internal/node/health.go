@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"rollcall/gateway/auth"
 	"rollcall/internal/health"
 	"rollcall/internal/health/monitor"
 )
@@ -12,8 +13,8 @@ import (
 // newMonitor returns the source of this node's figures in the health report.
 func (n *Node) newMonitor(c *Config) *monitor.Monitor {
 	m := monitor.Config{
-		Metrics: n.registry, Traffic: n.actorMetrics, MinCopies: c.Min, Draining: n.drain.draining, Issuers: n.issuers,
-		LastBackup: n.lastBackup.Time, Now: c.Now, Log: c.Log,
+		Metrics: n.registry, Traffic: n.actorMetrics, MinCopies: c.Min, Draining: n.drain.draining, LastBackup: n.lastBackup.Time,
+		Issuers: func() []health.Issuer { return issuers(c.Verifier) }, Now: c.Now, Log: c.Log,
 	}
 	if c.Cluster != nil {
 		m.RosterFile = filepath.Join(c.Store.Dir, "roster")
@@ -24,8 +25,8 @@ func (n *Node) newMonitor(c *Config) *monitor.Monitor {
 	return monitor.New(m)
 }
 
-func (n *Node) issuers() (list []health.Issuer) {
-	n.Front.Verifier.EachRemoteIssuer(func(url string, keys int, err error) {
+func issuers(v *auth.Verifier) (list []health.Issuer) {
+	v.EachRemoteIssuer(func(url string, keys int, err error) {
 		issuer := health.Issuer{URL: url, Keys: keys}
 		if err != nil {
 			issuer.Error = err.Error()

@@ -1,8 +1,6 @@
 package node
 
 import (
-	"context"
-
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/claimsync"
 	"rollcall/internal/directories"
@@ -32,11 +30,6 @@ func (n *Node) connectSignIns(c *Config) {
 }
 
 func (n *Node) deactivated(u presence.UserID) bool { return n.directory.Of(u.Tenant).Deactivated(u) }
-
-func (n *Node) recordSignIns(ctx context.Context) {
-	defer n.panics.All("the record of sign-ins")
-	n.signIns.Run(ctx)
-}
 
 // OnFirstPerson registers f to be called whenever an empty directory gets a person. Writes to that directory wait for f.
 func (n *Node) OnFirstPerson(f func()) {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"errors"
 	"net/http"
 
@@ -42,11 +41,4 @@ func (n *Node) newLDAP(c *Config) (s *ldapsync.Syncer) {
 		return 0
 	}))
 	return s
-}
-
-func (n *Node) syncLDAP(ctx context.Context) {
-	defer n.panics.One("the sync from LDAP")
-	if n.ldap != nil {
-		n.ldap.Run(ctx, n.joined, n.log)
-	}
 }

@@ -29,12 +29,20 @@ func (n *Node) startTasks(ctx context.Context) {
 		n.admin.FetchLastBackup(ctx)
 	})
 	n.wg.Go(func() { n.refreshKeys(ctx) })
-	n.wg.Go(func() { n.syncLDAP(ctx) })
+	if n.ldap != nil {
+		n.wg.Go(func() {
+			defer n.panics.One("the sync from LDAP")
+			n.ldap.Run(ctx, n.joined, n.log)
+		})
+	}
 	n.wg.Go(func() { n.sampleHealth(ctx) })
 	n.wg.Go(func() { n.collectUsage(ctx) })
 	n.wg.Go(func() { n.simulateCompany(ctx) })
 	n.wg.Go(func() { n.enforceRevocations(ctx) })
-	n.wg.Go(func() { n.recordSignIns(ctx) })
+	n.wg.Go(func() {
+		defer n.panics.All("the record of sign-ins")
+		n.signIns.Run(ctx)
+	})
 	n.wg.Go(func() { n.enforceRevokedKeys(ctx) })
 	n.wg.Go(func() {
 		defer n.panics.One("the last use of API keys")
