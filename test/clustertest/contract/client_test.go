@@ -178,8 +178,10 @@ func (c *client) roundTrip(r *http.Request) *http.Response {
 func (c *client) checkRequest(operation place, r *http.Request, body string) {
 	c.t.Helper()
 	query := r.URL.Query()
-	query.Del("ticket") // a security scheme
-	for in, sent := range map[string]map[string][]string{"query": query, "header": r.Header} {
+	header := r.Header.Clone()
+	query.Del("ticket") // these two are described as security schemes
+	header.Del("Authorization")
+	for in, sent := range map[string]map[string][]string{"query": query, "header": header} {
 		described := map[string]place{}
 		for name, p := range c.api.parameters(operation, in) {
 			if in == "header" {
