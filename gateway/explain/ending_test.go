@@ -181,7 +181,9 @@ func TestShutdownOfTheDevicesNodeIsNamed(t *testing.T) {
 	inWorld(t, func(w *world) {
 		owner, gateway, third := w.threeNodes()
 		w.connectAt(gateway, "desk", presence.Desktop, quietConn{})
-		gateway.MoveEndpoints(w.t.Context(), actors.Drain{})
+		if _, err := gateway.MoveEndpoints(w.t.Context(), actors.Drain{}); err != nil {
+			w.t.Fatal(err)
+		}
 		wait(time.Second)
 		gateway.stop()
 		w.members(owner, third)

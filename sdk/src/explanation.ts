@@ -63,6 +63,8 @@ export interface ExplainedSource {
   /** The node through which the source was published. */
   node?: string;
   outcome: 'won' | 'lost' | 'shown' | 'upcoming' | 'ended';
+  /** Why a device is absent, such as `silent`, `revoked` or `nodeLost`. Later releases may add causes. */
+  ending?: string;
   reason: string;
 }
 
@@ -81,6 +83,8 @@ export interface Transition {
   activity: Activity;
   cause: string;
   kind: 'start' | 'publish' | 'lost' | 'fade' | 'expiry' | 'calendar' | 'policy' | 'block' | 'erase' | 'merge';
+  /** Why a device went offline without signing out, as in `ExplainedSource`. */
+  ending?: string;
   node?: string;
   /** Changes before this one are missing. */
   gap?: boolean;
