@@ -85,6 +85,11 @@ func (n namedNode) socket(query, token, want string, frames ...string) string {
 			n.t.Fatal(err)
 		}
 		if strings.Contains(string(frame), want) {
+			go func() { // reading answers the node's pings, so the socket stays open however slow the test is
+				for err == nil {
+					_, _, err = ws.Read(n.t.Context())
+				}
+			}()
 			return string(frame)
 		}
 	}

@@ -9,7 +9,7 @@ export class Window {
   constructor(readonly page: Page) {
     page.on('pageerror', (err) => this.problems.push(String(err)));
     page.on('console', (message) => {
-      if (message.type() === 'error' && !lostConnection.test(message.text()) && !repeatedBlock(message)) this.problems.push(message.text());
+      if (message.type() === 'error' && !lostConnection.test(message.text()) && !repeatedBlock(message) && !repeatedRead(message)) this.problems.push(message.text());
     });
   }
 
@@ -65,6 +65,9 @@ const lostConnection = /WebSocket connection|WebSocket is already in CLOSING|ERR
 
 // A block, like a favourite or a setting, must be dated after the user's last change. A slow page dates it too early, gets 503 `moved`, and the SDK repeats it.
 const repeatedBlock = (message: ConsoleMessage): boolean => message.text().includes('503') && /\/v1\/me\/(blocks|favourites|settings|plans|working-hours)/.test(message.location().url);
+
+// Each tab reads its user's status after a change. A test can click faster than the limit of reads allows; the SDK then repeats the read.
+const repeatedRead = (message: ConsoleMessage): boolean => message.text().includes('429') && new URL(message.location().url).pathname === '/v1/presence';
 
 /** `login` may have a fragment; without one the window shows the demo accounts. `beside` makes it another tab of that window's browser. */
 type Open = (login: string, options?: BrowserContextOptions & { prepare?: (page: Page) => Promise<unknown>; beside?: Window }) => Promise<Window>;
