@@ -37,7 +37,7 @@ linters:
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved]
         values:
-          files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,ending,inbound,norace,order,parse,pause,rawsocket,recent,skip,spelling}/**", "!$test"]
+          files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,ending,inbound,order,parse,pause,rawsocket,recent,spelling}/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/internal/pause]
@@ -203,7 +203,7 @@ linters:
           pkg: ^time$
           msg: a pure package gets the time as an argument
         - pattern: ^testing\.\w+\.Skip(f|Now)?$
-          msg: use skip.OutsideCI, or say in a nolint comment where CI runs the test
+          msg: use testkit.LeaveOut, or say in a nolint comment where CI runs the test
     nolintlint:
       require-explanation: true
       require-specific: true

@@ -9,14 +9,14 @@ import (
 
 	"rollcall/actors/internal/admission"
 	"rollcall/actors/internal/user"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
 // A returning node gets its shards and missed data quickly in an idle cluster, and slowly during a backlog.
 func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	afterReturn := func(behind bool) (adopts, pulls int64) {
 		inNetwork(t, func(t *testing.T, n *network) {
 			nodes := n.measuring()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/actors/internal/write"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -86,7 +87,7 @@ func BenchmarkFanOut50(b *testing.B) {
 		users = append(users, userAt(home, fmt.Sprint("pub", i)))
 	}
 	w.watchAll(sinks, func(int) []presence.UserID { return users })
-	eventually(b, "the snapshots are there", func() bool { return total(sinks) >= watchers*publishers })
+	testkit.Eventually(b, "the snapshots are there", func() bool { return total(sinks) >= watchers*publishers })
 	inFlight := make(chan struct{}, 64)
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -123,7 +124,7 @@ func BenchmarkFanOutWide(b *testing.B) {
 		}
 		return list
 	})
-	eventually(b, "the snapshots are there", func() bool { return total(sinks) >= people*contacts })
+	testkit.Eventually(b, "the snapshots are there", func() bool { return total(sinks) >= people*contacts })
 	inFlight := make(chan struct{}, 4)
 	b.ReportAllocs()
 	delivered, before := total(sinks), usedCPU(b)
@@ -167,7 +168,7 @@ func BenchmarkEndpointMemory(b *testing.B) {
 		w.passivate()
 		b.ReportMetric(float64(heap()-before)/endpoints, "B/idle-endpoint")
 		w.watchAll(sinks, func(int) []presence.UserID { return users })
-		eventually(b, "the snapshots are there", func() bool { return total(sinks) >= endpoints*each })
+		testkit.Eventually(b, "the snapshots are there", func() bool { return total(sinks) >= endpoints*each })
 		w.passivate()
 		w.backing.Store.(*memoryStore).lists = nil
 		const registered = endpoints * each * 16 // in the publishers' lists
@@ -198,8 +199,8 @@ func BenchmarkUserMemory(b *testing.B) {
 		active := heap()
 		b.ReportMetric(float64(active-before)/users, "B/active-user")
 		w.watchAll(sinks, func(int) []presence.UserID { return list })
-		eventually(b, "the snapshots are there", func() bool { return total(sinks) >= watchers*users })
-		eventually(b, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
+		testkit.Eventually(b, "the snapshots are there", func() bool { return total(sinks) >= watchers*users })
+		testkit.Eventually(b, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
 		const lists = 16 * watchers * users
 		b.ReportMetric(float64(heap()-before-uint64(lists))/users, "B/user-with-50-watchers")
 		runtime.KeepAlive(list)
@@ -228,7 +229,7 @@ func (w *world) rulesOf(t presence.TenantID) *presence.Policy { return &w.env.Po
 
 // passivate advances time until all idle user actors have stopped.
 func (w *world) passivate() {
-	eventually(w.t, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
+	testkit.Eventually(w.t, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
 	for range 700 {
 		w.ahead(250 * time.Millisecond)
 	}

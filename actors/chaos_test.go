@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -22,7 +23,7 @@ func TestListLargerThanTheQueueArrivesInWaves(t *testing.T) {
 	for i := 0; i < len(users); i += 200 {
 		d.add(users[i : i+200]...)
 	}
-	eventually(t, "every user is seen", func() bool { _, n, _ := d.count(); return n >= len(users) })
+	testkit.Eventually(t, "every user is seen", func() bool { _, n, _ := d.count(); return n >= len(users) })
 	if w.metric("rollcall_resyncs_total") != 0 {
 		t.Error("the queue overflowed")
 	}
@@ -39,7 +40,7 @@ func TestOverflowEndsInTheNewestState(t *testing.T) {
 	}
 	d.add(users[:300]...)
 	d.add(users[300:]...)
-	eventually(t, "every user is seen", func() bool { _, n, _ := d.count(); return n >= len(users) })
+	testkit.Eventually(t, "every user is seen", func() bool { _, n, _ := d.count(); return n >= len(users) })
 	d.setDeaf(true)
 	for range 2 {
 		for _, u := range users {
@@ -70,7 +71,7 @@ func TestShedQueuesAreFilledAgain(t *testing.T) {
 	}
 	slow.add(users...)
 	quick.add(users[:2]...)
-	eventually(t, "every user is seen", func() bool { _, n, _ := slow.count(); return n >= len(users) })
+	testkit.Eventually(t, "every user is seen", func() bool { _, n, _ := slow.count(); return n >= len(users) })
 	slow.setDeaf(true)
 	quick.setDeaf(true)
 	for range 3 {
@@ -80,7 +81,7 @@ func TestShedQueuesAreFilledAgain(t *testing.T) {
 		}
 	}
 	w.Shed(4 << 10)
-	eventually(t, "a queue is dropped", func() bool { return w.metric("rollcall_queue_items") <= 2 })
+	testkit.Eventually(t, "a queue is dropped", func() bool { return w.metric("rollcall_queue_items") <= 2 })
 	for _, d := range []*device{slow, quick} {
 		d.setDeaf(false)
 		d.link.Closed()
@@ -119,7 +120,7 @@ func TestChaosConverges(t *testing.T) {
 	}
 	for _, d := range devices {
 		for _, u := range users {
-			eventually(t, d.key.User.MRI+" shows "+u.MRI+" right", func() bool {
+			testkit.Eventually(t, d.key.User.MRI+" shows "+u.MRI+" right", func() bool {
 				want := w.read(d.key.User, u).State
 				got, v := d.get(u)
 				return v != 0 && got.Availability == want.Availability && got.Activity == want.Activity
@@ -129,7 +130,7 @@ func TestChaosConverges(t *testing.T) {
 			t.Errorf("%s saw %d versions go back (%d repeats)", d.key.User.MRI, d.back(), stale)
 		}
 	}
-	eventually(t, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
+	testkit.Eventually(t, "all calls are answered", func() bool { return w.node.Waiting() == 0 })
 }
 
 // back counts the versions that went back. A repeated version is fine, since a new session sends it again.

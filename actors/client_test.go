@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 	"rollcall/trouter"
 )
@@ -225,7 +226,7 @@ func (d *device) add(users ...presence.UserID) Answer {
 // sees waits until the device shows a user with the given state.
 func (d *device) sees(u presence.UserID, a presence.Availability, act presence.Activity) {
 	d.t.Helper()
-	eventually(d.t, u.MRI+" is seen as "+a.String()+"/"+act.String(), func() bool {
+	testkit.Eventually(d.t, u.MRI+" is seen as "+a.String()+"/"+act.String(), func() bool {
 		s, v := d.get(u)
 		return v != 0 && s.Availability == a && s.Activity == act
 	})

@@ -7,8 +7,8 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
-	"rollcall/internal/norace"
 	"rollcall/internal/replicated"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -272,7 +272,7 @@ func TestPartitionDoesNotEndLivingSessions(t *testing.T) {
 		nodes := n.start(3)
 		cut := []topology.Member{nodes[2].self}
 		rest := []topology.Member{nodes[0].self, nodes[1].self}
-		for _, owner := range norace.Cases("n1", "n2", "n3") {
+		for _, owner := range testkit.Cases("n1", "n2", "n3") {
 			u := n.userOn(owner, "still")
 			phone := nodes[0].connect(u, "phone")
 			phone.publishSession(1, presence.Busy, presence.ActInACall)

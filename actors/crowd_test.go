@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -66,7 +67,7 @@ func TestRecordWithTooManySessionsShrinks(t *testing.T) {
 	if s := w.publish(alice, w.available()); s.State.Availability != presence.Busy {
 		t.Errorf("shown as %v", s.State)
 	}
-	eventually(t, "a small record", func() bool {
+	testkit.Eventually(t, "a small record", func() bool {
 		live, all := w.stored(alice)
 		return live == presence.MaxKept && all <= presence.MaxKept+presence.MaxEnded
 	})
@@ -81,7 +82,7 @@ func TestMergedSessionsStayWithinTheLimit(t *testing.T) {
 	other := keeping(alice, presence.MaxKept, "door", w.clock.now())
 	w.absorb(other)
 	w.owner.Merged(other)
-	eventually(t, "as many sessions as there may be", func() bool {
+	testkit.Eventually(t, "as many sessions as there may be", func() bool {
 		live, _ := w.stored(alice)
 		return live == presence.MaxKept
 	})

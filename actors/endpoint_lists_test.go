@@ -7,6 +7,7 @@ import (
 
 	"rollcall/actors/internal/admission"
 	"rollcall/actors/internal/endpoint"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -24,10 +25,10 @@ func TestListChangesOfAnEndpointKeepTheirOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "what does not fit is refused", func() bool { _, refused := d.tally(100); return refused == 10 })
-	eventually(t, "the first is being stored", func() bool { return w.store.count() == before+1 })
+	testkit.Eventually(t, "what does not fit is refused", func() bool { _, refused := d.tally(100); return refused == 10 })
+	testkit.Eventually(t, "the first is being stored", func() bool { return w.store.count() == before+1 })
 	w.store.release()
-	eventually(t, "the others are stored", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxListChanges+1 })
+	testkit.Eventually(t, "the others are stored", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxListChanges+1 })
 	d.mu.Lock()
 	last := d.answers[100+endpoint.MaxListChanges].Watching
 	d.mu.Unlock()
@@ -71,7 +72,7 @@ func TestConcurrentListRequestsAreLimited(t *testing.T) {
 	for i := range clients {
 		clients[i] = w.connect(presence.UserID{Tenant: home, MRI: fmt.Sprintf("8:orgid:%08d-0000-4000-8000-000000000000", i)}, "desk")
 	}
-	eventually(t, "the lists are read", func() bool { return underWay(w) == 0 })
+	testkit.Eventually(t, "the lists are read", func() bool { return underWay(w) == 0 })
 	before := w.store.count()
 	w.store.hold()
 	for _, d := range clients {
@@ -79,11 +80,11 @@ func TestConcurrentListRequestsAreLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the first are being stored", func() bool { return w.store.count() == before+admission.MaxListRequests })
-	eventually(t, "the others wait for their turn", func() bool { return w.Interest().Waiting == sent-admission.MaxListRequests })
+	testkit.Eventually(t, "the first are being stored", func() bool { return w.store.count() == before+admission.MaxListRequests })
+	testkit.Eventually(t, "the others wait for their turn", func() bool { return w.Interest().Waiting == sent-admission.MaxListRequests })
 	w.store.release()
 	for _, d := range clients {
-		eventually(t, "a list is stored", func() bool { ok, _ := d.tally(100); return ok == 1 })
+		testkit.Eventually(t, "a list is stored", func() bool { ok, _ := d.tally(100); return ok == 1 })
 	}
 	if got := w.store.count() - before; got != sent || underWay(w) != 0 || w.Interest().Waiting != 0 {
 		t.Errorf("%d were stored, %d are still asked for, %d wait", got, underWay(w), w.Interest().Waiting)

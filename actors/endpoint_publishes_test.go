@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/actors/internal/endpoint"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -37,12 +38,12 @@ func TestQueuedStatesCollapseToTheNewest(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.queueStates(121, endpoint.MaxPublishes-19) // the last one does not fit
-	eventually(t, "the queue is full", func() bool { _, refused := d.tally(100); return refused == 1 })
+	testkit.Eventually(t, "the queue is full", func() bool { _, refused := d.tally(100); return refused == 1 })
 	if ok, _ := d.tally(100); ok != 0 {
 		t.Errorf("%d publishes were answered before any was stored", ok)
 	}
 	w.store.release()
-	eventually(t, "all are answered", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxPublishes+1 })
+	testkit.Eventually(t, "all are answered", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxPublishes+1 })
 	if commits := w.store.count() - before; commits != 4 {
 		t.Errorf("%d commits, want the first state, the newest before the note, the note and the newest state", commits)
 	}
@@ -62,12 +63,12 @@ func TestCollapsedStatesFailTogether(t *testing.T) {
 	if err := d.link.Publish(99, put(presence.NoteKey, presence.Note{Content: "first"}, time.Time{})); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the note is being stored", func() bool { return w.store.count() == before+1 })
+	testkit.Eventually(t, "the note is being stored", func() bool { return w.store.count() == before+1 })
 	d.queueStates(100, 5)
 	d.watchingNow() // the endpoint has queued them
 	w.store.failNext(1)
 	w.store.release()
-	eventually(t, "all are answered", func() bool {
+	testkit.Eventually(t, "all are answered", func() bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		_, last := d.answers[104]

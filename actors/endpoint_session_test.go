@@ -9,6 +9,7 @@ import (
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -44,13 +45,13 @@ func TestPublishesOfAnEndpointKeepTheirOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "what does not fit is refused", func() bool { _, refused := d.tally(100); return refused == 10 })
-	eventually(t, "the first is being stored", func() bool { return w.store.count() == before+1 })
+	testkit.Eventually(t, "what does not fit is refused", func() bool { _, refused := d.tally(100); return refused == 10 })
+	testkit.Eventually(t, "the first is being stored", func() bool { return w.store.count() == before+1 })
 	if ok, _ := d.tally(100); ok != 0 {
 		t.Errorf("%d were answered before the first was stored", ok)
 	}
 	w.store.release()
-	eventually(t, "the others are stored", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxPublishes+1 })
+	testkit.Eventually(t, "the others are stored", func() bool { ok, _ := d.tally(100); return ok == endpoint.MaxPublishes+1 })
 	if got := w.read(alice, alice).State.Note.Content; got != fmt.Sprint("note ", endpoint.MaxPublishes) {
 		t.Errorf("in the end the note is %q", got)
 	}

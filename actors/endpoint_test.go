@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -106,7 +107,7 @@ func TestConnectedEndpointRenewsItsList(t *testing.T) {
 	if _, err := l.WatchWait(t.Context(), WatchChange{Add: []presence.UserID{alice}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the snapshot is acknowledged", func() bool { return w.metric("rollcall_acknowledged_total") == 1 })
+	testkit.Eventually(t, "the snapshot is acknowledged", func() bool { return w.metric("rollcall_acknowledged_total") == 1 })
 	end := func() time.Time {
 		got := make(chan presence.Element, 1)
 		w.store.LoadWatch(bob, "phone", func(e presence.Element, _ bool, err error) {
@@ -119,7 +120,7 @@ func TestConnectedEndpointRenewsItsList(t *testing.T) {
 	}
 	for range 5 {
 		w.ahead(7 * time.Hour)
-		eventually(t, "the list is renewed", func() bool { return end().Sub(w.clock.now()) > WatchLease-time.Hour })
+		testkit.Eventually(t, "the list is renewed", func() bool { return end().Sub(w.clock.now()) > WatchLease-time.Hour })
 	}
 }
 

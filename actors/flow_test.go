@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -24,7 +25,7 @@ func TestPublishReachesTheWatcher(t *testing.T) {
 	if _, v := d.get(alice); v != s.Version {
 		t.Errorf("the watcher has version %v, the publish was answered with %v", v, s.Version)
 	}
-	eventually(t, "the publish is acknowledged", func() bool { return w.metric("rollcall_publish_ack_seconds") > 0 })
+	testkit.Eventually(t, "the publish is acknowledged", func() bool { return w.metric("rollcall_publish_ack_seconds") > 0 })
 	if acks, samples := w.metric("rollcall_acknowledged_total"), w.metric("rollcall_publish_ack_seconds"); acks != 2 || samples != 1 {
 		t.Errorf("%v acknowledged, %v publish-to-ack samples, want 2 and 1", acks, samples)
 	}
@@ -62,7 +63,7 @@ func TestNothingIsAnnouncedBeforeItIsCommitted(t *testing.T) {
 	w.store.hold()
 	answered := make(chan Snapshot, 1)
 	go func() { answered <- w.publish(alice, w.busy()) }()
-	eventually(t, "the commit is on its way", func() bool { return w.store.count() == before+1 })
+	testkit.Eventually(t, "the commit is on its way", func() bool { return w.store.count() == before+1 })
 	if s := w.read(bob, alice); s.State.Availability != presence.Away {
 		t.Errorf("a reader sees %v before the commit", s.State.Availability)
 	}
@@ -186,7 +187,7 @@ func TestResumeSendsOnlyWhatIsMissing(t *testing.T) {
 	}
 	d.link.Closed()
 	d.attach("", 0) // a client that has forgotten its session
-	eventually(t, "a snapshot comes again", func() bool { _, _, stale := d.count(); return stale >= 1 })
+	testkit.Eventually(t, "a snapshot comes again", func() bool { _, _, stale := d.count(); return stale >= 1 })
 	if d.welcome().Resumed {
 		t.Error("resumed without a session")
 	}
@@ -201,7 +202,7 @@ func TestListAndStateSurviveARestart(t *testing.T) {
 	before := w.publish(alice, w.busy())
 	d.sees(alice, presence.Busy, presence.ActInACall)
 	w.store.stop()
-	eventually(t, "the client is told", func() bool { return d.reason() == CloseGoingAway })
+	testkit.Eventually(t, "the client is told", func() bool { return d.reason() == CloseGoingAway })
 
 	w2 := startIn(t, dir)
 	again := w2.connect(bob, "phone")
@@ -247,7 +248,7 @@ func TestSecondConnectionSupersedesTheFirst(t *testing.T) {
 	w := start(t)
 	first := w.connect(bob, "phone")
 	second := w.connect(bob, "phone")
-	eventually(t, "the first is closed", func() bool { return first.reason() == CloseSuperseded })
+	testkit.Eventually(t, "the first is closed", func() bool { return first.reason() == CloseSuperseded })
 	if err := first.link.Watch(1, WatchChange{Add: []presence.UserID{alice}}); err != nil {
 		t.Fatal(err)
 	}
@@ -272,7 +273,7 @@ func TestByeEndsTheSessionAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	watcher.sees(bob, presence.Offline, presence.ActOffline)
-	eventually(t, "the connection ends", func() bool { return d.reason() == CloseEnded })
+	testkit.Eventually(t, "the connection ends", func() bool { return d.reason() == CloseEnded })
 	if n := w.connect(bob, "phone").watchingNow(); n != 0 {
 		t.Errorf("the list still has %d", n)
 	}
@@ -288,7 +289,7 @@ func (d *device) publishSession(id uint64, a presence.Availability, act presence
 	if err := d.link.Publish(id, p); err != nil {
 		d.t.Fatal(err)
 	}
-	eventually(d.t, "the publish is answered", func() bool {
+	testkit.Eventually(d.t, "the publish is answered", func() bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		answer, ok := d.answers[id]

@@ -8,11 +8,12 @@ import (
 	"rollcall/actors/internal/group"
 	"rollcall/actors/internal/write"
 	"rollcall/internal/tally"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
 func (b *board) await() {
-	eventually(b.t, "all states have arrived", func() bool {
+	testkit.Eventually(b.t, "all states have arrived", func() bool {
 		last, times := b.frames()
 		return len(times) > 0 && last.Pending == 0 && last.Err == nil
 	})
@@ -28,7 +29,7 @@ func BenchmarkPublishInGroups(b *testing.B) {
 			w := benchWorld(b)
 			users, sinks := crowdOf(2*publishers), w.sinks(watchers)
 			w.watchAll(sinks, func(int) []presence.UserID { return users })
-			eventually(b, "the snapshots are there", func() bool { return total(sinks) >= int64(watchers*len(users)) })
+			testkit.Eventually(b, "the snapshots are there", func() bool { return total(sinks) >= int64(watchers*len(users)) })
 			s := newStaff(b, users, w)
 			for i := range groups {
 				w.board(bob).show(s.team(fmt.Sprint("team", i), users[:publishers]...), tally.Window{Size: 50}).await()

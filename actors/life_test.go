@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -38,7 +38,7 @@ type story struct {
 // restarts. Each change must be announced once, correctly and on time. ROLLCALL_SEED replays one story, and
 // ROLLCALL_STORIES adds random ones.
 func TestRandomDaysMatchTheModel(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	seeds := []uint64{1}
 	if more, err := strconv.Atoi(os.Getenv("ROLLCALL_STORIES")); err == nil {
 		for range more {

@@ -249,17 +249,6 @@ func (w *world) fast(tenants ...presence.TenantID) {
 	}
 }
 
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatal("never happened: " + what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}
-
 // metric is the value of a counter or gauge, or the count of a histogram.
 func (w *world) metric(name string) float64 {
 	families, err := w.reg.Gather()

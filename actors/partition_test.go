@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -40,8 +40,8 @@ func (n *network) mend(nodes []*peerNode) {
 func TestLastBlockWinsAfterAPartition(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
-		for _, owner := range norace.Cases("n1", "n3") {
-			for _, last := range norace.Cases(false, true) {
+		for _, owner := range testkit.Cases("n1", "n3") {
+			for _, last := range testkit.Cases(false, true) {
 				u := n.userOn(owner, "owner")
 				nodes[0].publish(u, nodes[0].busy())
 				nodes[0].publish(u, block(carol, last))
@@ -69,7 +69,7 @@ func TestLastBlockWinsAfterAPartition(t *testing.T) {
 func TestLastDeviceStateWinsAfterAPartition(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
-		for _, owner := range norace.Cases("n1", "n3") {
+		for _, owner := range testkit.Cases("n1", "n3") {
 			u := n.userOn(owner, "mover")
 			nodes[1].connect(u, "phone").session(presence.Mobile, presence.Available, presence.ActAvailable)
 			wait(time.Second)

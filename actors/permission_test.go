@@ -9,6 +9,7 @@ import (
 
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -68,7 +69,7 @@ func TestHiddenStateIsNotSentAgain(t *testing.T) {
 	d.mu.Unlock()
 	note := presence.Mutation{Op: presence.Put, Key: presence.NoteKey, Value: presence.Note{Content: "at the doctor's"}}
 	w.publish(alice, Publish{Device: "note", Mutations: []presence.Mutation{note}})
-	eventually(t, "the note is on its way", func() bool { d.mu.Lock(); defer d.mu.Unlock(); return d.batches > sent })
+	testkit.Eventually(t, "the note is on its way", func() bool { d.mu.Lock(); defer d.mu.Unlock(); return d.batches > sent })
 	w.publish(alice, block(bob, true))
 	d.link.Closed()
 	d.mu.Lock()
@@ -216,7 +217,7 @@ func TestFadeFollowsThePolicy(t *testing.T) {
 	d.sees(alice, presence.Available, presence.ActAvailable)
 	for range 4 { // in steps, so that the connection answers its pings
 		w.ahead(25 * time.Second)
-		eventually(t, "the ping is answered", func() bool { return w.clock.now().Sub(d.LastHeard()) < SilentAfter/2 })
+		testkit.Eventually(t, "the ping is answered", func() bool { return w.clock.now().Sub(d.LastHeard()) < SilentAfter/2 })
 	}
 	p := presence.DefaultPolicy(home)
 	p.Rules.IdleAfter = 60e9
@@ -255,7 +256,7 @@ func TestQuotasAreEnforced(t *testing.T) {
 		for i := range 3 {
 			last = w.connect(userAt(home, fmt.Sprint("viewer", i)), "phone")
 			last.add(alice)
-			eventually(t, "an answer", func() bool { _, v := last.get(alice); return v != 0 })
+			testkit.Eventually(t, "an answer", func() bool { _, v := last.get(alice); return v != 0 })
 		}
 		last.sees(alice, presence.PresenceUnknown, presence.ActPresenceUnknown)
 		if w.metric("rollcall_publisher_full_total") != 1 {

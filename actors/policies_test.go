@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
 )
@@ -29,7 +29,7 @@ func numbered(n int) (t presence.TenantID) {
 
 // A node that joins learns every policy, however large they are together.
 func TestJoiningNodeLearnsManyLargePolicies(t *testing.T) {
-	tenants := norace.Size(1000, 150)
+	tenants := testkit.Size(1000, 150)
 	inNetwork(t, func(t *testing.T, n *network) {
 		store := storetest.New(1, time.Now)
 		for i := range tenants {

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
 	"rollcall/internal/replicated"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -112,7 +112,7 @@ func TestSilentMemberDoesNotKeepOthersFromServing(t *testing.T) {
 // All nodes restart in any order, one of them with an outdated policy. No viewer sees a user whom the newer policy
 // hides.
 func TestWholeClusterRestartsWithAMissedPolicy(t *testing.T) {
-	for _, order := range norace.Cases([]string{"n1", "n2", "n3"}, []string{"n3", "n1", "n2"}, []string{"n3", "n2", "n1"}) {
+	for _, order := range testkit.Cases([]string{"n1", "n2", "n3"}, []string{"n3", "n1", "n2"}, []string{"n3", "n2", "n1"}) {
 		inNetwork(t, func(t *testing.T, n *network) {
 			nodes := n.start(3)
 			n.kill("n3")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rollcall/actors/internal/endpoint"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -114,7 +114,7 @@ func TestChangesOvertakeLostRegistrations(t *testing.T) {
 			dead(n)
 		},
 	}
-	for _, name := range norace.Cases(slices.Sorted(maps.Keys(stories))...) {
+	for _, name := range testkit.Cases(slices.Sorted(maps.Keys(stories))...) {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {
 				nodes, u, devices := n.watchedByMany(9 * endpoint.MinRegistrationRate)

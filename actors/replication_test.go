@@ -11,7 +11,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -114,7 +114,7 @@ func TestReplicaServesWhileTheOwnerIsUnreachable(t *testing.T) {
 func TestWritesOnBothSidesOfAPartitionAreMerged(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
-		for _, owner := range norace.Cases("n1", "n3") {
+		for _, owner := range testkit.Cases("n1", "n3") {
 			u := n.userOn(owner, "split")
 			d := nodes[1].connect(bob, "desk-"+owner)
 			d.add(u)

@@ -14,7 +14,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/internal/inbound"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -179,7 +179,7 @@ func (s *failover) bye() {
 // A delayed write replaces no later one, at the same owner or at its successor. The gateway that is still waiting for
 // it does not stamp it again.
 func TestDelayedWriteReplacesNoLaterOne(t *testing.T) {
-	for _, name := range norace.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
+	for _, name := range testkit.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
 		pair := staleWrites[name]
 		t.Run(name, func(t *testing.T) {
 			inFailover(t, func(s *failover) {
@@ -211,7 +211,7 @@ func TestDelayedWriteReplacesNoLaterOne(t *testing.T) {
 
 // A write that reaches an owner twice is acknowledged twice, and counts once.
 func TestRepeatedWriteIsAcknowledged(t *testing.T) {
-	for _, name := range norace.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
+	for _, name := range testkit.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
 		pair := staleWrites[name]
 		t.Run(name, func(t *testing.T) {
 			inFailover(t, func(s *failover) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -20,7 +20,7 @@ import (
 // A reader at any node gets every change of every user.
 func TestFeedOfFiveNodes(t *testing.T) { readEverywhere(t, 5) }
 func TestFeedOfTwentyNodes(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	readEverywhere(t, 20)
 }
 
@@ -50,7 +50,7 @@ var feedLogSeed = flag.Uint64("feedlogs.seed", 1, "the seed of TestFeedIsComplet
 
 // Nodes join, leave and fail, one at a time. A reader that moves between nodes with its token gets every change.
 func TestFeedIsCompleteThroughMembershipChanges(t *testing.T) {
-	playFeed(t, *feedLogSeed, norace.Size(120, 30))
+	playFeed(t, *feedLogSeed, testkit.Size(120, 30))
 }
 
 func playFeed(t *testing.T, seed uint64, events int) {
@@ -236,7 +236,7 @@ func TestPositionInAnUnknownLogRepeatsOrResyncs(t *testing.T) {
 
 // A cluster that grows beyond three nodes and shrinks again loses no reader.
 func TestFeedOfAClusterThatGrowsAndShrinks(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	inFeedNet(t, 3, func(n *feedNet) {
 		users := usersOf(30)
 		p := n.someNodes()[0]
@@ -346,7 +346,7 @@ func TestFeedWhileANodeLeaves(t *testing.T) {
 func TestManyFollowersOfSeveralNodes(t *testing.T) {
 	inFeedNet(t, 4, func(n *feedNet) {
 		var reading sync.WaitGroup
-		readers := make([]*feedTale, norace.Size(maxReads+16, 8))
+		readers := make([]*feedTale, testkit.Size(maxReads+16, 8))
 		for i := range readers {
 			readers[i] = n.reader(FromNow)
 			reading.Go(func() {

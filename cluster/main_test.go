@@ -44,17 +44,6 @@ func userN(n int) presence.UserID {
 	return presence.UserID{Tenant: t, MRI: fmt.Sprintf("8:user-%d", n)}
 }
 
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatal("never happened: " + what)
-		}
-		time.Sleep(time.Millisecond)
-	}
-}
-
 func counter(c prometheus.Counter) float64 {
 	var m dto.Metric
 	if err := c.Write(&m); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/wheel"
@@ -66,7 +67,7 @@ func TestRequestReturnsTheReplyOrAnError(t *testing.T) {
 	if _, err := n.Request(ctx, User(u), &messages.ListBlocks{}); err == nil {
 		t.Error("a request that nobody answers came back without an error")
 	}
-	eventually(t, "the call is forgotten", func() bool { return n.Waiting() == 0 })
+	testkit.Eventually(t, "the call is forgotten", func() bool { return n.Waiting() == 0 })
 }
 
 func TestPanicEndsTheActivationAndNothingElse(t *testing.T) {
@@ -210,11 +211,11 @@ func TestEveryAskIsAnsweredOnceWhileTheNodeCloses(t *testing.T) {
 				}
 			})
 		}
-		eventually(t, "it works", func() bool { return answered.Load() > 100 })
+		testkit.Eventually(t, "it works", func() bool { return answered.Load() > 100 })
 		n.Close()
 		close(stop)
 		wg.Wait()
-		eventually(t, "every call is answered", func() bool { return asked.Load() == answered.Load() })
+		testkit.Eventually(t, "every call is answered", func() bool { return asked.Load() == answered.Load() })
 		if n.Waiting() != 0 {
 			t.Error("calls are left over")
 		}

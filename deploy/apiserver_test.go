@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 // controlPlane is a real etcd, API server, controller manager and scheduler. There is no kubelet, so no container runs.
@@ -53,10 +55,10 @@ func startControlPlane(t *testing.T) *controlPlane {
 
 func (k *controlPlane) start(program string, args ...string) {
 	log, err := os.Create(k.dir + "/" + program + ".log")
-	check(k.t, err)
+	testkit.Must(k.t, err)
 	c := exec.Command(program, args...)
 	c.Dir, c.Stdout, c.Stderr, c.SysProcAttr = k.dir, log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	check(k.t, c.Start())
+	testkit.Must(k.t, c.Start())
 	k.t.Cleanup(func() {
 		_, _, _ = c.Process.Kill(), c.Wait(), log.Close()
 		if text := read(k.t, log.Name()); k.t.Failed() {
@@ -68,7 +70,7 @@ func (k *controlPlane) start(program string, args ...string) {
 // try returns the status and the body of a response, or an error's text as the status.
 func (k *controlPlane) try(method, path, body string) (status, answer string) {
 	r, err := http.NewRequest(method, apiServer+path, strings.NewReader(body))
-	check(k.t, err)
+	testkit.Must(k.t, err)
 	r.Header.Set("Authorization", "Bearer "+apiToken)
 	r.Header.Set("Content-Type", map[bool]string{false: "application/json", true: "application/merge-patch+json"}[method == "PATCH"])
 	res, err := k.http.Do(r)
@@ -77,7 +79,7 @@ func (k *controlPlane) try(method, path, body string) (status, answer string) {
 	}
 	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(res.Body)
-	check(k.t, err)
+	testkit.Must(k.t, err)
 	return res.Status, string(text)
 }
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"filippo.io/age"
+
+	"rollcall/internal/testkit"
 )
 
 // runJob runs the pod of a Job to its end, and returns what it prints and "failed" or "succeeded". The admin Service
@@ -35,7 +37,7 @@ func (r *release) runJob(job doc) string {
 func TestChartBacksUpAndRestores(t *testing.T) {
 	beginAsRoot(t)
 	key, err := age.GenerateX25519Identity()
-	check(t, err)
+	testkit.Must(t, err)
 	values := "replicas=2,backup.enabled=true,backup.recipients[0]=" + key.Recipient().String()
 	r := install(t, values)
 	write(t, r.dir+"/secret/age/identity", key.String())
@@ -67,7 +69,7 @@ func TestChartBacksUpAndRestores(t *testing.T) {
 		c.kill()
 	}
 	has(t, r.runJob(restore), "1 revocation", "succeeded")
-	check(t, os.RemoveAll(r.volume(1)+"/data"))
+	testkit.Must(t, os.RemoveAll(r.volume(1)+"/data"))
 	r.start(0, 1)
 	r.awaitCluster()
 	await(t, "before the backup", r.pods[1].readAlice)

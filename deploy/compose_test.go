@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 func TestComposeNamesWhatIsMissing(t *testing.T) {
@@ -60,7 +62,7 @@ func TestComposeMakesACluster(t *testing.T) {
 		await(t, `"durability":3`, func() string { return c.exec("rollcall", "members", "--json") })
 	}
 	nodes["n1"].publishes("composed", "200 OK")
-	check(t, nodes["n1"].process.Signal(syscall.SIGTERM))
+	testkit.Must(t, nodes["n1"].process.Signal(syscall.SIGTERM))
 	nodes["n1"].awaitEnd()
 	await(t, "composed", nodes["n3"].readAlice)
 }

@@ -23,6 +23,7 @@ import (
 
 	"rollcall/cluster/devca"
 	"rollcall/gateway/auth/signer"
+	"rollcall/internal/testkit"
 )
 
 const (
@@ -61,19 +62,19 @@ func newNetwork(t *testing.T) *network {
 func (n *network) serveIssuer(dir string) {
 	t, ip := n.t, n.subnet+"1"
 	n.issuer, n.issuerTLS = "https://"+ip, dir+"/issuer"
-	check(t, devca.Write(devca.Request{
+	testkit.Must(t, devca.Write(devca.Request{
 		Dir: dir, Cluster: "issuer", Now: time.Now(), Valid: 1000 * time.Hour, Nodes: []devca.Node{{Name: "issuer", Hosts: []string{ip}}},
 	}))
 	pair, err := tls.LoadX509KeyPair(n.issuerTLS+"/node.pem", n.issuerTLS+"/node-key.pem")
-	check(t, err)
+	testkit.Must(t, err)
 	_, key, err := ed25519.GenerateKey(nil)
-	check(t, err)
+	testkit.Must(t, err)
 	n.signer, err = signer.New(key, "key")
-	check(t, err)
+	testkit.Must(t, err)
 	mux := http.NewServeMux()
 	n.signer.Documents(mux, "", n.issuer, n.issuer, nil)
 	l, err := net.Listen("tcp", ip+":443")
-	check(t, err)
+	testkit.Must(t, err)
 	s := &httptest.Server{Listener: l, TLS: &tls.Config{Certificates: []tls.Certificate{pair}}, Config: &http.Server{}}
 	s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if n.issuerAway.Load() {
@@ -89,7 +90,7 @@ func (n *network) token(user string) string {
 	token, err := n.signer.Sign(signer.Token{Issuer: n.issuer, Audience: audience, Issued: time.Now(), Life: time.Hour}, map[string]any{
 		"azp": "test", "tid": "5c0a7a10-9d3e-4b61-8f21-000000000001", "oid": user, "scp": "Presence.Read.All Presence.ReadWrite",
 	})
-	check(n.t, err)
+	testkit.Must(n.t, err)
 	return token
 }
 
@@ -109,7 +110,7 @@ func (n *network) container() *container {
 	c := &container{network: n, ip: fmt.Sprint(n.subnet, n.hosts), root: dir + "/root", netns: dir + "/net"}
 	c.env = append(n.image.texts("env"), "GODEBUG=netdns=go") // as without cgo
 	run(t, "cp", "-al", n.rootfs, c.root)
-	check(t, os.Chmod(c.root+"/tmp", 0o555)) // the root is read-only
+	testkit.Must(t, os.Chmod(c.root+"/tmp", 0o555)) // the root is read-only
 	write(t, c.root+"/etc/nsswitch.conf", "hosts: files\n")
 	shell(t, `touch $1; unshare --net=$1 true
 		ip link add $2-${3##*.} master $2 up type veth peer name eth0 netns $1
@@ -119,11 +120,11 @@ func (n *network) container() *container {
 }
 
 func unmountLater(t *testing.T, path string) {
-	t.Cleanup(func() { check(t, syscall.Unmount(path, syscall.MNT_DETACH)) })
+	t.Cleanup(func() { testkit.Must(t, syscall.Unmount(path, syscall.MNT_DETACH)) })
 }
 
 func (c *container) mount(from, at string, readOnly bool) {
-	check(c.t, os.MkdirAll(c.root+at, 0o755))
+	testkit.Must(c.t, os.MkdirAll(c.root+at, 0o755))
 	run(c.t, "mount", "-o", map[bool]string{true: "bind,ro", false: "bind"}[readOnly], from, c.root+at)
 	unmountLater(c.t, c.root+at)
 }
@@ -152,7 +153,7 @@ func (c *container) start(args ...string) {
 	var log strings.Builder
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Stdout, cmd.Stderr = &log, &log
-	check(c.t, cmd.Start())
+	testkit.Must(c.t, cmd.Start())
 	c.process, c.ended = cmd.Process, make(chan struct{})
 	go func() {
 		c.exit = cmd.Wait()
@@ -175,7 +176,7 @@ func (c *container) awaitEnd() {
 	c.t.Helper()
 	select {
 	case <-c.ended:
-		check(c.t, c.exit)
+		testkit.Must(c.t, c.exit)
 	case <-time.After(maxWait):
 		c.t.Fatal(c.ip, "does not end")
 	}
@@ -186,7 +187,7 @@ func (c *container) call(portAndPath, token, body string) string {
 	c.t.Helper()
 	method := map[bool]string{true: http.MethodGet, false: http.MethodPost}[body == ""]
 	req, err := http.NewRequest(method, "http://"+c.ip+":"+portAndPath, strings.NewReader(body))
-	check(c.t, err)
+	testkit.Must(c.t, err)
 	req.Header.Set("Content-Type", "application/json")
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -238,6 +239,6 @@ func TestImageRunsInAnEmptyRoot(t *testing.T) {
 	run(t, c.command("rollcall", "ready", "--wait", maxWait.String())...)
 	c.publishes("alone", "200 OK")
 	await(t, "alone", c.readAlice)
-	check(t, c.process.Signal(syscall.SIGTERM))
+	testkit.Must(t, c.process.Signal(syscall.SIGTERM))
 	c.awaitEnd()
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/coder/websocket"
 
 	"rollcall/client"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 func TestPodsOutliveFaults(t *testing.T) {
@@ -107,7 +107,7 @@ func (c *container) watchAlice(note string) {
 	watcher, err := client.Dial(ctx, client.Config{
 		Server: "http://" + c.ip + ":8080", Token: client.StaticToken(c.token(alice)), HTTP: &http.Client{Transport: &http.Transport{}},
 	})
-	check(c.t, err)
+	testkit.Must(c.t, err)
 	defer func() { _ = watcher.Close() }()
 	await(c.t, "<nil>", func() string { return fmt.Sprint(watcher.Watch(ctx, alice)) })
 	await(c.t, note, func() string {
@@ -128,7 +128,7 @@ func TestPodsAreUpdatedWithoutFailedRequests(t *testing.T) {
 		note := fmt.Sprint("update ", i)
 		old.publishes(note, "200 OK")
 		told := time.Now()
-		check(t, old.process.Signal(syscall.SIGTERM))
+		testkit.Must(t, old.process.Signal(syscall.SIGTERM))
 		// An answer that a slow machine has held up beyond the delay proves nothing.
 		inTime := func() bool { return time.Since(told) < delay }
 		for !strings.Contains(r.probe(old, "readiness")(), "draining") && inTime() {
@@ -137,7 +137,7 @@ func TestPodsAreUpdatedWithoutFailedRequests(t *testing.T) {
 		for inTime() {
 			if answer, err := old.readAlice(), old.connect(told.Add(delay)); inTime() {
 				has(t, answer, "200 OK", "close=true", note)
-				check(t, err)
+				testkit.Must(t, err)
 				checked++
 			}
 			time.Sleep(time.Second)
@@ -148,7 +148,7 @@ func TestPodsAreUpdatedWithoutFailedRequests(t *testing.T) {
 		await(t, note, r.pods[i].readAlice)
 	}
 	if checked == 0 {
-		skip.OutsideCI(t, "no pod answered within the delay of %s", delay)
+		testkit.LeaveOut(t, "no pod answered within the delay of %s", delay)
 	}
 }
 
@@ -208,7 +208,7 @@ func TestOnePodWithTLS(t *testing.T) {
 	r.start(0)
 	r.awaitCluster()
 	conn, err := tls.Dial("tcp", r.pods[0].ip+":8080", &tls.Config{InsecureSkipVerify: true})
-	check(t, err)
+	testkit.Must(t, err)
 	has(t, conn.ConnectionState().PeerCertificates[0].Subject.CommonName, "issuer")
-	check(t, conn.Close())
+	testkit.Must(t, conn.Close())
 }

@@ -17,7 +17,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 var (
@@ -59,7 +59,7 @@ func beginAsRoot(t *testing.T) {
 	t.Helper()
 	begin(t)
 	if !*isolated {
-		skip.OutsideCI(t, "needs root, for network and mount namespaces")
+		testkit.LeaveOut(t, "needs root, for network and mount namespaces")
 	}
 }
 
@@ -75,13 +75,6 @@ func built(t *testing.T, end string) string {
 
 func version(t *testing.T) string {
 	return strings.TrimSuffix(strings.TrimPrefix(filepath.Base(built(t, ".tgz")), "rollcall-"), ".tgz")
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // run returns the standard output of a command that must succeed.
@@ -134,15 +127,15 @@ func await(t *testing.T, want string, look func() string) {
 func read(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(name)
-	check(t, err)
+	testkit.Must(t, err)
 	return string(text)
 }
 
 func write(t *testing.T, name, text string) {
 	t.Helper()
-	check(t, os.MkdirAll(filepath.Dir(name), 0o755))
-	check(t, os.WriteFile(name+".new", []byte(text), 0o644))
-	check(t, os.Rename(name+".new", name))
+	testkit.Must(t, os.MkdirAll(filepath.Dir(name), 0o755))
+	testkit.Must(t, os.WriteFile(name+".new", []byte(text), 0o644))
+	testkit.Must(t, os.Rename(name+".new", name))
 }
 
 // doc is a part of a YAML or JSON document. Keys are matched exactly, as Kubernetes does.
@@ -150,7 +143,7 @@ type doc struct{ value any }
 
 func parse(t *testing.T, text string) (d doc) {
 	t.Helper()
-	check(t, yaml.Unmarshal([]byte(text), &d.value))
+	testkit.Must(t, yaml.Unmarshal([]byte(text), &d.value))
 	return d
 }
 

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 const adminToken = "the-token-of-the-operator"
@@ -41,7 +43,7 @@ func install(t *testing.T, values string) *release {
 	run(t, "chmod", "-R", "a+rX", r.dir)
 	r.pods = make([]*container, r.set.at("replicas").value.(int))
 	for i := range r.pods {
-		check(t, os.Mkdir(r.volume(i), 0o755))
+		testkit.Must(t, os.Mkdir(r.volume(i), 0o755))
 		run(t, "mount", "-t", "tmpfs", "-o", "size=2g,mode=2775,gid="+security.text("fsGroup"), "volume", r.volume(i))
 		unmountLater(t, r.volume(i))
 	}

@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 // unpackDeb returns the deb's directory usr.
@@ -24,7 +26,7 @@ func TestEveryLinkedModuleHasItsLicence(t *testing.T) {
 	begin(t)
 	usr := unpackDeb(t)
 	info, err := buildinfo.ReadFile(usr + "/bin/rollcall")
-	check(t, err)
+	testkit.Must(t, err)
 	notices := read(t, usr+"/share/doc/rollcall/THIRD-PARTY-LICENSES.txt")
 	components := parse(t, read(t, built(t, "linux_"+runtime.GOARCH+".cdx.json"))).at("components")
 	for _, module := range info.Deps {
@@ -56,7 +58,7 @@ func TestDebHasNoLintianError(t *testing.T) {
 func TestPackagedDocsHaveNoDeadLink(t *testing.T) {
 	begin(t)
 	link, count := regexp.MustCompile(`\]\(([^)#:\s]+)[)#]`), 0
-	check(t, filepath.WalkDir(unpackDeb(t)+"/share/doc/rollcall", func(path string, _ fs.DirEntry, err error) error {
+	testkit.Must(t, filepath.WalkDir(unpackDeb(t)+"/share/doc/rollcall", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".md") {
 			return err
 		}

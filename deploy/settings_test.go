@@ -11,6 +11,7 @@ import (
 
 	"rollcall/cmd/serve"
 	"rollcall/cmd/settings"
+	"rollcall/internal/testkit"
 )
 
 // renderFile returns the configuration file that the chart makes of a file of values, or Helm's message.
@@ -39,7 +40,7 @@ func loadSettings(t *testing.T, file string, environ ...string) (settings.Settin
 func TestChartChangesNoSetting(t *testing.T) {
 	begin(t)
 	all, err := loadSettings(t, "")
-	check(t, err)
+	testkit.Must(t, err)
 	var others []string
 	for _, s := range all {
 		switch kind := reflect.TypeOf(s.Value).Kind(); {
@@ -57,7 +58,7 @@ func TestChartChangesNoSetting(t *testing.T) {
 		t.Fatal("the chart must list each setting that is a number or a switch:", file)
 	}
 	all, err = loadSettings(t, file)
-	check(t, err)
+	testkit.Must(t, err)
 	var got strings.Builder
 	for _, s := range all {
 		fmt.Fprintf(&got, "%s=%v\n", s.Name, s.Value)
@@ -83,7 +84,7 @@ func TestComposeChangesNoSetting(t *testing.T) {
 		return loadSettings(t, "", environ...)
 	}
 	all, err := through(`ROLLCALL_TENANT="example" # production`)
-	check(t, err)
+	testkit.Must(t, err)
 	for _, s := range all {
 		if s.Blank != "" || s.Name == "tenant" && fmt.Sprint(s.Value) != "[example]" {
 			t.Errorf("%s is %q, and left empty by %q", s.Name, s.Value, s.Blank)

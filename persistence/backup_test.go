@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/backup"
 	"rollcall/presence"
 )
@@ -235,7 +235,7 @@ func TestBackupFailsWithoutFailingTheStore(t *testing.T) {
 }
 
 func TestLargeUserIsBackedUpInSeveralRecords(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	u, now := user(contoso, 1), time.Now()

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
 )
@@ -93,7 +94,7 @@ func dueForCompaction(t *testing.T) string {
 
 	cfg.faults.Tune = func(o *badger.Options) { o.NumLevelZeroTables = 1 }
 	s = openStore(t, cfg)
-	eventually(t, "the first level is compacted", func() bool { return s.db.Badger.Levels()[0].NumTables == 0 })
+	testkit.Eventually(t, "the first level is compacted", func() bool { return s.db.Badger.Levels()[0].NumTables == 0 })
 	closeStore(t, s)
 
 	db, err := badger.Open(cfg.database().Options().WithReadOnly(true).WithLogger(nil))
@@ -152,7 +153,7 @@ func runCompactions(t *testing.T, dir string, c compactionCase) {
 	}
 	s := openStore(t, cfg)
 	before := s.db.Badger.Levels()[upperLevel].NumTables
-	eventually(t, "two compactions end", func() bool {
+	testkit.Eventually(t, "two compactions end", func() bool {
 		return s.failure.Err() != nil || c.fault == nil && s.db.Badger.Levels()[upperLevel].NumTables <= before-2
 	})
 	if c.fault != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
@@ -55,7 +56,7 @@ func TestFlattenWithoutItsLogLineFailsTheStore(t *testing.T) {
 	closeStore(t, s)
 	cfg.faults.Tune = func(o *badger.Options) { o.NumLevelZeroTables = 1 }
 	s = openStore(t, cfg)
-	eventually(t, "the first level is compacted", func() bool { return s.db.Badger.Levels()[0].NumTables == 0 })
+	testkit.Eventually(t, "the first level is compacted", func() bool { return s.db.Badger.Levels()[0].NumTables == 0 })
 	closeStore(t, s)
 
 	cfg.faults.Tune = filterLog(func(format string) bool { return format != badgerdb.LogFlatten })

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
@@ -168,7 +168,7 @@ func cut(share float64) func([]byte) []byte {
 }
 
 func TestDamagedDirectoryIsRefusedAndStaysAsItIs(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	image := crashedImage(t)
 	sst, mem, manifest := "badger/*.sst", "badger/*.mem", "badger/MANIFEST"

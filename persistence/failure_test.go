@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
@@ -127,7 +127,7 @@ func TestFileLimitIsNotReportedAsDamage(t *testing.T) {
 func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		skip.OutsideCI(t, "only root can give files away")
+		testkit.LeaveOut(t, "only root can give files away")
 	}
 	const nobody = 65534
 	cfg := testConfig(t)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/feed"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -122,7 +123,7 @@ func TestEntriesTrimmedElsewhereCauseResync(t *testing.T) {
 
 func knownRoot(t *testing.T, s *Store, shard uint16) (root uint64) {
 	t.Helper()
-	eventually(t, "the digest is known", func() (known bool) { root, known = s.Root(shard); return known })
+	testkit.Eventually(t, "the digest is known", func() (known bool) { root, known = s.Root(shard); return known })
 	return root
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/feed"
 	"rollcall/presence"
 )
@@ -173,7 +174,7 @@ func (w *nodes) mergeAt(to int, cs []Commit, feed []FeedEntry) {
 
 func (w *nodes) root(i int, shard uint16) uint64 {
 	var root uint64
-	eventually(w.t, "the digest is known", func() (known bool) {
+	testkit.Eventually(w.t, "the digest is known", func() (known bool) {
 		root, known = w.list[i].Root(shard)
 		return known
 	})

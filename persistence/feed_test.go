@@ -10,6 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
@@ -171,7 +172,7 @@ func TestGapInTheFeedCausesResync(t *testing.T) {
 		}
 	}
 	for range 2 {
-		eventually(t, "the log begins behind the hole", func() bool { return seqOf(s.FeedStart(contoso)) == seqOf(hole) })
+		testkit.Eventually(t, "the log begins behind the hole", func() bool { return seqOf(s.FeedStart(contoso)) == seqOf(hole) })
 		wantChanges(t, s, contoso, s.FeedStart(contoso), 10, "[4 5]")
 		closeStore(t, s)
 		s = openStore(t, cfg)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
@@ -57,7 +57,7 @@ func TestLowDiskRefusesCommitsUntilThereIsRoomAgain(t *testing.T) {
 			announce(t, s, alice, 1, 1)
 
 			d.free.Store(tt.below)
-			eventually(t, "commits are refused", func() bool { return !s.Writable() })
+			testkit.Eventually(t, "commits are refused", func() bool { return !s.Writable() })
 			for what, op := range map[string]func(done func(error)){
 				"commit": func(done func(error)) { s.Commit(commitOf(alice, 2, presence.Away), done) },
 				"merge": func(done func(error)) {
@@ -78,7 +78,7 @@ func TestLowDiskRefusesCommitsUntilThereIsRoomAgain(t *testing.T) {
 				t.Error("commits are taken right at the limit: they would flap")
 			}
 			d.free.Store(tt.back)
-			eventually(t, "commits are taken again", s.Writable)
+			testkit.Eventually(t, "commits are taken again", s.Writable)
 			announce(t, s, alice, 3, 3)
 		})
 	}
@@ -95,14 +95,14 @@ func TestBallastIsDeletedWhenTheDiskIsNearlyFull(t *testing.T) {
 		t.Fatalf("no ballast after open: %v", err)
 	}
 	d.free.Store(300 * mib)
-	eventually(t, "commits are refused", func() bool { return !s.Writable() })
+	testkit.Eventually(t, "commits are refused", func() bool { return !s.Writable() })
 	if !there(ballast) {
 		t.Error("the ballast went before it was needed")
 	}
 	d.free.Store(100 * mib)
-	eventually(t, "the ballast is gone", func() bool { return !there(ballast) })
+	testkit.Eventually(t, "the ballast is gone", func() bool { return !there(ballast) })
 	d.free.Store(total)
-	eventually(t, "the ballast is back", func() bool { return there(ballast) })
+	testkit.Eventually(t, "the ballast is back", func() bool { return there(ballast) })
 }
 
 func TestUnknownFreeSpaceCountsAsFull(t *testing.T) {
@@ -110,9 +110,9 @@ func TestUnknownFreeSpaceCountsAsFull(t *testing.T) {
 	cfg, d := guarded(t, 1<<40, 1<<40)
 	s := openStore(t, cfg)
 	d.fails.Store(1)
-	eventually(t, "commits are refused", func() bool { return !s.Writable() })
+	testkit.Eventually(t, "commits are refused", func() bool { return !s.Writable() })
 	d.fails.Store(0)
-	eventually(t, "commits are taken again", s.Writable)
+	testkit.Eventually(t, "commits are taken again", s.Writable)
 }
 
 func TestOpenRefusesADiskThatIsTooFull(t *testing.T) {
@@ -148,11 +148,11 @@ func TestOpenRefusesADiskThatIsTooFull(t *testing.T) {
 func TestFullFileSystemDoesNotKillTheProcess(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		skip.OutsideCI(t, "mounting needs root")
+		testkit.LeaveOut(t, "mounting needs root")
 	}
 	mount := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=900m", "rollcall-test", mount).CombinedOutput(); err != nil {
-		skip.OutsideCI(t, "cannot mount a tmpfs here: %s", out)
+		testkit.LeaveOut(t, "cannot mount a tmpfs here: %s", out)
 	}
 	t.Cleanup(func() {
 		if out, err := exec.Command("umount", mount).CombinedOutput(); err != nil {
@@ -176,17 +176,17 @@ func TestFullFileSystemDoesNotKillTheProcess(t *testing.T) {
 		}
 		return err != nil
 	}
-	eventually(t, "commits are refused", refused)
+	testkit.Eventually(t, "commits are refused", refused)
 	if err := datadir.Allocate(filepath.Join(mount, "more"), 400<<20); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the ballast is released", func() bool { return !there(filepath.Join(cfg.Dir, datadir.BallastFile)) })
+	testkit.Eventually(t, "the ballast is released", func() bool { return !there(filepath.Join(cfg.Dir, datadir.BallastFile)) })
 	for _, name := range []string{"filler", "more"} {
 		if err := os.Remove(filepath.Join(mount, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "commits are taken again", func() bool { return !refused() })
+	testkit.Eventually(t, "commits are taken again", func() bool { return !refused() })
 }
 
 // Close must return even if the directory is gone and Badger keeps retrying to write its last table.
@@ -215,5 +215,5 @@ func TestCloseReturnsWhenTheDirectoryIsGone(t *testing.T) {
 	if err := os.Rename(away, dir); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "Badger has ended", func() bool { return !there(filepath.Join(dir, "LOCK")) })
+	testkit.Eventually(t, "Badger has ended", func() bool { return !there(filepath.Join(dir, "LOCK")) })
 }

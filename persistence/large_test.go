@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/kv"
@@ -92,7 +92,7 @@ func blocks(n int) (all []presence.Element) {
 
 // The user's blocks do not fit into one transaction.
 func TestUserWithManyBlocksIsStoredInParts(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	const n = 25_000
 	state := presence.State{Availability: presence.Busy}
@@ -120,7 +120,7 @@ func TestUserWithManyBlocksIsStoredInParts(t *testing.T) {
 }
 
 func TestABackupOfLargeUsersIsRestored(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	s := atNoon(t)
 	var users []Commit

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -121,7 +122,7 @@ func wantSame(t testing.TB, a, b *Store) {
 // root waits until a shard's digest is known.
 func root(t testing.TB, s *Store, shard uint16) (sum uint64) {
 	t.Helper()
-	eventually(t, "a digest is known", func() (known bool) {
+	testkit.Eventually(t, "a digest is known", func() (known bool) {
 		sum, known = s.Root(shard)
 		return known
 	})
@@ -131,7 +132,7 @@ func root(t testing.TB, s *Store, shard uint16) (sum uint64) {
 // allRoots waits until all digests are known, and gives those that are not 0.
 func allRoots(t testing.TB, s *Store) map[uint16]uint64 {
 	t.Helper()
-	eventually(t, "all digests are known", func() bool { return s.users.Digests.Complete() })
+	testkit.Eventually(t, "all digests are known", func() bool { return s.users.Digests.Complete() })
 	all := map[uint16]uint64{}
 	for shard := range uint16(shard.Count) {
 		if sum := root(t, s, shard); sum != 0 {

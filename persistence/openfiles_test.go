@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
@@ -225,7 +225,7 @@ func TestCompactionThatCannotCreateATableLosesNothing(t *testing.T) {
 
 // With almost no free descriptors the store may fail, but it must not lose an acknowledged commit.
 func TestRunningOutOfFileDescriptorsLosesNothing(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	for round := range roundsOf(t, 1) {
 		stored, lost, said := runOutOfFiles(t, "always")

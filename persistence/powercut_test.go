@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -17,7 +17,7 @@ func mountImage(t *testing.T, image string) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	if out, err := exec.Command("mount", "-o", "loop", image, dir).CombinedOutput(); err != nil {
-		skip.OutsideCI(t, "cannot mount a loop image here: %s", out)
+		testkit.LeaveOut(t, "cannot mount a loop image here: %s", out)
 	}
 	return dir
 }
@@ -53,7 +53,7 @@ func copyFile(t *testing.T, from, to string) {
 func TestAcknowledgedCommitsSurvivePowerCut(t *testing.T) {
 	t.Parallel()
 	if os.Getuid() != 0 {
-		skip.OutsideCI(t, "mounting needs root")
+		testkit.LeaveOut(t, "mounting needs root")
 	}
 	base := t.TempDir()
 	image := filepath.Join(base, "disk.img")
@@ -61,7 +61,7 @@ func TestAcknowledgedCommitsSurvivePowerCut(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("mkfs.ext4", "-q", "-F", image).CombinedOutput(); err != nil {
-		skip.OutsideCI(t, "cannot make a file system here: %v %s", err, out)
+		testkit.LeaveOut(t, "cannot make a file system here: %v %s", err, out)
 	}
 	disk := mountImage(t, image)
 	defer unmount(t, disk)

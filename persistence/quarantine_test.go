@@ -11,7 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/quarantine"
@@ -168,7 +168,7 @@ func readersOfRecords(t *testing.T, s *Store, u presence.UserID) map[string]func
 }
 
 func TestEveryOperationSurvivesAnUnreadableValue(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(contoso, 2)
 	keys := map[string][]byte{
@@ -195,7 +195,7 @@ func TestEveryOperationSurvivesAnUnreadableValue(t *testing.T) {
 				}
 				commit(t, s, small(3))
 				root(t, s, alice.Shard())
-				eventually(t, "the store agrees with itself", func() bool {
+				testkit.Eventually(t, "the store agrees with itself", func() bool {
 					report, err := s.Check(t.Context(), CheckConfig{})
 					return err == nil && report.WrongDigests+report.Orphans == 0
 				})
@@ -224,7 +224,7 @@ func TestUnreadableBlocksAndPoliciesStayStrict(t *testing.T) {
 		if err != nil || len(all) != 1 || !all[0].Privacy || all[0].Federation != presence.AllowList || all[0].Check() != nil {
 			t.Errorf("policies %+v, %v", all, err)
 		}
-		eventually(t, "the block is in force", func() bool {
+		testkit.Eventually(t, "the block is in force", func() bool {
 			l := load(t, s, alice)
 			e, _ := l.Record.Get(viewer)
 			return e.Live(noon)
@@ -260,7 +260,7 @@ func TestMalformedKeysAreQuarantined(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	eventually(t, "all are put aside", func() bool {
+	testkit.Eventually(t, "all are put aside", func() bool {
 		report, err := s.Check(t.Context(), CheckConfig{})
 		return err == nil && report.Aside == 8 && report.WrongDigests == 0
 	})

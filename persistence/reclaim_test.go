@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
 )
@@ -42,7 +43,7 @@ func storeUsers(t *testing.T, s *Store, users int) {
 			}
 		}
 	}
-	eventually(t, "every full log is a table", func() bool {
+	testkit.Eventually(t, "every full log is a table", func() bool {
 		logs, err := filepath.Glob(filepath.Join(s.cfg.Dir, datadir.BadgerDir, "*.mem"))
 		return err == nil && len(logs) == 1
 	})
@@ -70,7 +71,7 @@ func TestDeletedDataIsReclaimedOnALowDisk(t *testing.T) {
 		t.Fatalf("the disk has %d of %d MiB already: there is nothing to show", after/mib, before/mib)
 	}
 	d.free.Store(400 * mib)
-	eventually(t, "the disk gets most of it back", func() bool { return used(t, s) < before/4 })
+	testkit.Eventually(t, "the disk gets most of it back", func() bool { return used(t, s) < before/4 })
 	t.Logf("tables had %.1f MiB, and have %.1f", float64(before)/mib, float64(used(t, s))/mib)
 	for n := range users {
 		c := filesCommit(n)
@@ -99,7 +100,7 @@ func TestCompactionStopsWhenThereIsSpace(t *testing.T) {
 		t.Errorf("the first level was compacted: does Badger say something else than %q?", badgerdb.LogFlatten)
 	}
 	d.free.Store(400 * mib)
-	eventually(t, "space is low", func() bool { return !s.Writable() })
+	testkit.Eventually(t, "space is low", func() bool { return !s.Writable() })
 	s.db.Flatten(s.writer.Pad) // what was begun and stopped keeps nothing from the next
 	closeStore(t, s)
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/backup"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/persistence/internal/kv"
@@ -118,7 +118,7 @@ func isWorded(err error) bool {
 }
 
 func TestEveryCutAndEveryFlippedBitIsNoticed(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	whole := bytes.Join([][]byte{sample(t, BackupHead{Part: 1, Of: 2}), sample(t, BackupHead{Part: 2, Of: 2})}, nil)
 	if err := readAll(whole); err != nil {

@@ -7,23 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
-
-// eventually polls check until it returns true, and fails the test after maxWait.
-func eventually(t testing.TB, what string, check func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(maxWait)
-	for !check() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
 
 func TestOldChangesAreRemovedAndTheirReadersResync(t *testing.T) {
 	t.Parallel()
@@ -41,7 +27,7 @@ func TestOldChangesAreRemovedAndTheirReadersResync(t *testing.T) {
 	wantChanges(t, s, contoso, Token{}, 10, "[1 2 3 4 5]")
 
 	clock.Add(31 * time.Minute.Milliseconds())
-	eventually(t, "the first three are removed", func() bool { return s.FeedStart(contoso) == first })
+	testkit.Eventually(t, "the first three are removed", func() bool { return s.FeedStart(contoso) == first })
 	wantChanges(t, s, contoso, first, 10, "[4 5]")
 	early := moved(first, seqOf(first)-1)
 	for _, token := range []Token{{}, early} {
@@ -55,7 +41,7 @@ func TestOldChangesAreRemovedAndTheirReadersResync(t *testing.T) {
 
 	clock.Add(time.Hour.Milliseconds())
 	end := s.FeedEnd(contoso)
-	eventually(t, "the tail is gone as well", func() bool { return s.FeedStart(contoso) == end })
+	testkit.Eventually(t, "the tail is gone as well", func() bool { return s.FeedStart(contoso) == end })
 	if _, _, err := s.Changes(contoso, first, 10); !errors.Is(err, ErrResync) {
 		t.Errorf("with the tail gone: %v, want ErrResync", err)
 	}
@@ -94,7 +80,7 @@ func TestLargestTenantIsTrimmedFirst(t *testing.T) {
 	cfg.Retention.Bytes = before / 10
 	cfg.faults.every = time.Millisecond
 	s = openStore(t, cfg)
-	eventually(t, "the feed fits", func() bool {
+	testkit.Eventually(t, "the feed fits", func() bool {
 		_, _, err := s.Changes(contoso, Token{}, 1)
 		total, _ := s.feed.Sizes()
 		return errors.Is(err, ErrResync) && seqOf(s.FeedStart(contoso)) < seqOf(s.FeedEnd(contoso)) && total <= cfg.Retention.Bytes

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/users"
@@ -68,7 +69,7 @@ func TestValuesTruncatedByTheFirstReleaseAreRepaired(t *testing.T) {
 			}
 			root(t, s, alice.User.Shard())
 			if when == "at once" {
-				eventually(t, "it is stored whole", func() bool { return !isShort(t, s, key) })
+				testkit.Eventually(t, "it is stored whole", func() bool { return !isShort(t, s, key) })
 				continue
 			}
 			closeStore(t, s)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/shard"
 )
 
@@ -121,7 +121,7 @@ func TestShardGolden(t *testing.T) {
 // chi-squared over the shards: its mean is 4095 and its deviation 90, so the
 // bounds are five deviations wide.
 func TestShardSpread(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for name, next := range map[string]func(i int) UserID{
 		"random work users": func(int) UserID {

@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 func joined(a, b *Record) *Record {
@@ -24,7 +24,7 @@ func same(t *rapid.T, what string, a, b *Record) {
 }
 
 func TestMergeIsCommutativeAssociativeIdempotent(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b, c := genRecord(t, "a"), genRecord(t, "b"), genRecord(t, "c")
 		same(t, "a+b = b+a", joined(a, b), joined(b, a))
@@ -154,7 +154,7 @@ func genMutation(t *rapid.T) Mutation {
 }
 
 func TestReplicasMergedInAnyOrderAreEqual(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		base := genRecord(t, "base")
 		var nodes []*node

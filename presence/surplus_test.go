@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // shed clears the surplus of sessions and calls, as an owner does.
@@ -38,7 +38,7 @@ func (u *user) liveOf(application string) (n int) {
 // An application that uses a new id for each request evicts only its own sessions, not those of devices or of
 // applications with fewer.
 func TestAnApplicationReplacesItsOwnSessions(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	u := newUser(t)
 	u.must(u.client("desk", "Busy/Busy", Desktop), u.appSession("calendar", "calendar", 4*time.Hour), u.appSession("door", "d1", 4*time.Hour), u.appSession("door", "d2", 4*time.Hour))
 	for i := range 1000 {
@@ -64,7 +64,7 @@ func TestAnApplicationReplacesItsOwnSessions(t *testing.T) {
 
 // The record stays small, however many sessions and calls applications leave behind in a day.
 func TestARecordStaysSmall(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	for name, publish := range map[string]func(u *user, id string){
 		"sessions that are left": func(u *user, id string) { u.must(u.appSession("a", id, 5*time.Minute)) },
 		"sessions that are cleared": func(u *user, id string) {
@@ -95,7 +95,7 @@ func TestARecordStaysSmall(t *testing.T) {
 
 // Merged replicas evict and forget the same elements.
 func TestReplicasAgreeOnTheSurplus(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		crowded := func(label string) *Record {
 			var r Record

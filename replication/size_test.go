@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -47,7 +47,7 @@ func blocking(u presence.UserID, people int) persistence.Commit {
 // The largest users are replicated like any other: many at once, in a commit that is larger than a message, and in the
 // pages that fill a new node.
 func TestLargestUsersAreCopied(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 2})
 		n.start(2, newDisk(2), Config{Ack: 2})
@@ -82,7 +82,7 @@ func TestLargestUsersAreCopied(t *testing.T) {
 // If a node refuses the first piece of a commit, the commit does not count as stored there, even though the node stored
 // the other pieces.
 func TestRefusedPieceVoidsTheAcknowledgement(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 2})
 		picky := &refusingDisk{Disk: newDisk(2)}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // A node without seeds finds the other members again after a clean restart. If they are gone, it soon starts alone.
@@ -18,7 +20,7 @@ func TestNodeWithoutSeedsRejoinsFromItsMemberFile(t *testing.T) {
 	second := startReal(t, 1, func(c *Config, _ *tuning) { c.Join = []string{first.Addr()} })
 	third := startReal(t, 2, func(c *Config, _ *tuning) { c.Join = []string{first.Addr()} })
 	together(t, first, second, third)
-	eventually(t, "both are written down", func() bool { return len(Met(file)) == 2 })
+	testkit.Eventually(t, "both are written down", func() bool { return len(Met(file)) == 2 })
 	leave := func(r *real) {
 		if err := r.Leave(maxWait); err != nil {
 			t.Error(err)
@@ -37,7 +39,7 @@ func TestNodeWithoutSeedsRejoinsFromItsMemberFile(t *testing.T) {
 	together(t, first, second, third)
 
 	leave(second)
-	eventually(t, "who has left is not looked for", func() bool { return len(Met(file)) == 1 })
+	testkit.Eventually(t, "who has left is not looked for", func() bool { return len(Met(file)) == 1 })
 	leave(first)
 	if err := third.Close(); err != nil {
 		t.Error(err)
@@ -47,7 +49,7 @@ func TestNodeWithoutSeedsRejoinsFromItsMemberFile(t *testing.T) {
 	if first.Ready() == nil {
 		t.Error("a node that looks for the others is ready")
 	}
-	eventually(t, "the node goes on alone", func() bool { return first.Ready() == nil })
+	testkit.Eventually(t, "the node goes on alone", func() bool { return first.Ready() == nil })
 	if took := time.Since(begun); took < aloneAfter {
 		t.Errorf("it went on alone after %v", took)
 	}

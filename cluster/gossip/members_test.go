@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 )
 
 func TestConfigIsChecked(t *testing.T) {
@@ -52,7 +53,7 @@ func TestNodeWithoutSeedsStartsAlone(t *testing.T) {
 		t.Error(err)
 	}
 	r.Update(func(m *topology.Member) { m.ID, m.Zone = "other", "z9" })
-	eventually(t, "the new zone", func() bool { return r.last()[0].Zone == "z9" })
+	testkit.Eventually(t, "the new zone", func() bool { return r.last()[0].Zone == "z9" })
 	if m := r.last()[0]; m.ID != "n00" || m.Incarnation != 1 {
 		t.Errorf("it became another: %+v", m)
 	}
@@ -78,14 +79,14 @@ func TestEmptySeedFileDoesNotStartACluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := startReal(t, 1, func(c *Config, _ *tuning) { c.Join = []string{"file:" + file} })
-	eventually(t, "a search", func() bool { return r.Status().LastJoin != "" || r.Status().Joined })
+	testkit.Eventually(t, "a search", func() bool { return r.Status().LastJoin != "" || r.Status().Joined })
 	if err := r.Ready(); err == nil || !strings.Contains(err.Error(), "names no seed") {
 		t.Fatalf("ready: %v", err)
 	}
 	if err := os.WriteFile(file, []byte("# old line ends\r"+r.Addr()+"\r"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a node that is its own seed", func() bool { return r.Ready() == nil })
+	testkit.Eventually(t, "a node that is its own seed", func() bool { return r.Ready() == nil })
 	if r.log.count("the only seed is this node itself") != 1 {
 		t.Error("the node serves alone without a warning")
 	}
@@ -98,7 +99,7 @@ func TestNodeIsNotReadyWhileNoSeedAnswers(t *testing.T) {
 		c.Join = []string{"127.0.2.77:9", "dns:other.test:9", "file:" + file}
 		u.lookup = fakeNames
 	})
-	eventually(t, "a reason", func() bool { return r.Status().LastJoin != "" })
+	testkit.Eventually(t, "a reason", func() bool { return r.Status().LastJoin != "" })
 	if err := r.Ready(); err == nil || !strings.Contains(err.Error(), "no seed") {
 		t.Errorf("ready: %v", err)
 	}
@@ -111,7 +112,7 @@ func TestNodeIsNotReadyWhileNoSeedAnswers(t *testing.T) {
 		t.Fatal(err)
 	}
 	together(t, first, r)
-	eventually(t, "the search has ended well", func() bool { return r.Status().LastJoin == "" })
+	testkit.Eventually(t, "the search has ended well", func() bool { return r.Status().LastJoin == "" })
 	if s := r.Status(); !s.Joined {
 		t.Errorf("%+v", s)
 	}
@@ -125,9 +126,9 @@ func TestNodeIsNotReadyWhileNoSeedAnswers(t *testing.T) {
 func TestJoinErrorIsClearedWhenOthersJoin(t *testing.T) {
 	t.Parallel()
 	first := startReal(t, 0, func(c *Config, _ *tuning) { c.Join = []string{"file:" + filepath.Join(t.TempDir(), "none")} })
-	eventually(t, "a reason", func() bool { return first.Status().LastJoin != "" })
+	testkit.Eventually(t, "a reason", func() bool { return first.Status().LastJoin != "" })
 	together(t, first, startReal(t, 1, func(c *Config, _ *tuning) { c.Join = []string{first.Addr()} }))
-	eventually(t, "no failure is shown", func() bool { return first.Status().LastJoin == "" })
+	testkit.Eventually(t, "no failure is shown", func() bool { return first.Status().LastJoin == "" })
 }
 
 func TestNodeThatIsItsOnlySeedStartsAlone(t *testing.T) {
@@ -154,7 +155,7 @@ func TestReadyWaitsForTheExpectedMembers(t *testing.T) {
 		t.Errorf("ready with a dns: seed: %v", err)
 	}
 	pod.abrupt(t)
-	eventually(t, "the advice is about the dead member", func() bool {
+	testkit.Eventually(t, "the advice is about the dead member", func() bool {
 		err := first.Ready()
 		return err != nil && strings.Contains(err.Error(), "start the dead members")
 	})
@@ -178,12 +179,12 @@ func TestNewerProcessOfAStoreWins(t *testing.T) {
 	together(t, append(all, older)...)
 	newer := startReal(t, 2, func(c *Config, _ *tuning) { c.Join, c.Self.Incarnation = []string{all[0].Addr()}, 2 })
 	for _, r := range append(all, newer) {
-		eventually(t, r.member.Name()+" names the newer", func() bool {
+		testkit.Eventually(t, r.member.Name()+" names the newer", func() bool {
 			list := r.ids()
 			return len(list) == 3 && r.last()[2].Incarnation == 2
 		})
 	}
-	eventually(t, "the older says so", func() bool { return older.log.count("level=ERROR") > 0 })
+	testkit.Eventually(t, "the older says so", func() bool { return older.log.count("level=ERROR") > 0 })
 	if err := older.Ready(); err == nil || !strings.Contains(err.Error(), "newer process") {
 		t.Errorf("ready: %v", err)
 	}
@@ -221,7 +222,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	everywhere := func(what string, ok func(keys [][]byte) bool) {
 		t.Helper()
 		for _, r := range all {
-			eventually(t, what, func() bool { return ok(r.keys.ring.GetKeys()) })
+			testkit.Eventually(t, what, func() bool { return ok(r.keys.ring.GetKeys()) })
 		}
 	}
 	for _, f := range files {
@@ -231,7 +232,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 		keyFile(t, f, fresh)
 	}
 	keyFile(t, files[0], "garbage")
-	eventually(t, "a bad file is told", func() bool { return all[0].log.count("keeping the previous keys") > 0 })
+	testkit.Eventually(t, "a bad file is told", func() bool { return all[0].log.count("keeping the previous keys") > 0 })
 	keyFile(t, files[0], fresh)
 	everywhere("the new key is accepted", func(keys [][]byte) bool {
 		return slices.ContainsFunc(keys, func(k []byte) bool { return newKeyText(k) == fresh })
@@ -257,7 +258,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	late := startReal(t, 3, func(c *Config, _ *tuning) { c.Keys, c.Join = keyFile(t, "", fresh), []string{all[0].Addr()} })
 	together(t, append(all, late)...)
 	stranger := startReal(t, 4, func(c *Config, _ *tuning) { c.Keys, c.Join = keyFile(t, "", old), []string{all[0].Addr()} })
-	eventually(t, "the old key is refused", func() bool {
+	testkit.Eventually(t, "the old key is refused", func() bool {
 		return strings.Contains(stranger.Status().LastJoin, "gossip key")
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 )
 
 // startInMode starts a member. The channel gets the error with which it ends its process.
@@ -22,7 +23,7 @@ func startInMode(t *testing.T, number int, mode topology.Mode, seeds ...*real) (
 
 func wantExcluded(t *testing.T, r *real, ended <-chan error) {
 	t.Helper()
-	eventually(t, "the node in development mode ends", func() bool { return len(ended) > 0 })
+	testkit.Eventually(t, "the node in development mode ends", func() bool { return len(ended) > 0 })
 	if err := <-ended; !errors.Is(err, errProduction) || !errors.Is(r.Ready(), errProduction) {
 		t.Errorf("ended with %v, ready: %v", err, r.Ready())
 	}
@@ -40,7 +41,7 @@ func TestADevelopmentNodeDoesNotJoinNodesWithAnIssuer(t *testing.T) {
 			if len(dev.ids()) > 0 {
 				t.Errorf("it has worked with %v", dev.ids())
 			}
-			eventually(t, "the other side says why", func() bool { return production.log.count("development mode") > 0 })
+			testkit.Eventually(t, "the other side says why", func() bool { return production.log.count("development mode") > 0 })
 			if refused(t, production, reasonMode) == 0 || len(production.Status().Members) != 2 || production.Ready() != nil || len(productionEnded) > 0 {
 				t.Errorf("the node with an issuer knows %v, ready: %v", production.Status().Members, production.Ready())
 			}
@@ -52,7 +53,7 @@ func TestANodeWithAnIssuerDoesNotJoinADevelopmentNode(t *testing.T) {
 	dev, ended := startInMode(t, 0, topology.Development)
 	production, productionEnded := startInMode(t, 1, topology.Production, dev)
 	wantExcluded(t, dev, ended)
-	eventually(t, "told why", func() bool { return strings.Contains(production.Status().LastJoin, "development mode") })
+	testkit.Eventually(t, "told why", func() bool { return strings.Contains(production.Status().LastJoin, "development mode") })
 	if len(production.ids()) > 0 || len(productionEnded) > 0 {
 		t.Errorf("the node with an issuer names %v", production.ids())
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"rollcall/internal/testkit"
 )
 
 func TestOversizedProfileDoesNotPreventJoining(t *testing.T) {
@@ -36,7 +38,7 @@ func TestOthersSeeANewKey(t *testing.T) {
 	before := all[0].Status().Members[1].Profile.Keys
 	keyFile(t, all[1].config.Keys, old, newKeyText(make([]byte, keyBytes)))
 	const zeros = "66687aad" // head -c 32 /dev/zero | sha256sum
-	eventually(t, "the other member sees the key", func() bool { return all[0].Status().Members[1].Profile.Keys == before+","+zeros })
+	testkit.Eventually(t, "the other member sees the key", func() bool { return all[0].Status().Members[1].Profile.Keys == before+","+zeros })
 	if n := all[1].log.count(zeros); n != 1 {
 		t.Errorf("%d lines of the log name the new key", n)
 	}
@@ -69,11 +71,11 @@ func TestAForgottenMemberStaysAwayUntilItStarts(t *testing.T) {
 func TestAForgottenMemberIsNotSoughtAtTheNextStart(t *testing.T) {
 	all := realCluster(t, 2, func(c *Config, _ *tuning) { c.Name, c.MetFile = "host", filepath.Join(t.TempDir(), "members") })
 	file := all[0].config.MetFile
-	eventually(t, "the member is written down", func() bool { return len(Met(file)) == 1 })
+	testkit.Eventually(t, "the member is written down", func() bool { return len(Met(file)) == 1 })
 	all[1].abrupt(t)
 	together(t, all[0])
 	if forgotten, _, err := all[0].Forget("HOST"); err != nil || len(forgotten) != 1 || forgotten[0].ID != "n01" {
 		t.Fatal(forgotten, err)
 	}
-	eventually(t, "the file names nobody", func() bool { return len(Met(file)) == 0 })
+	testkit.Eventually(t, "the file names nobody", func() bool { return len(Met(file)) == 0 })
 }

@@ -16,6 +16,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"rollcall/internal/testkit"
 )
 
 // real is a member with UDP and TCP ports on the loopback network.
@@ -76,17 +78,6 @@ func tryReal(number int, change func(*Config, *tuning)) (*real, error) {
 // maxWait bounds every wait in real time; none is meant to reach it.
 const maxWait = time.Minute
 
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(maxWait)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatal("never happened: " + what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
 // together waits until each of these members lists all of them.
 func together(t testing.TB, all ...*real) {
 	t.Helper()
@@ -96,7 +87,7 @@ func together(t testing.TB, all ...*real) {
 	}
 	slices.Sort(want)
 	for _, r := range all {
-		eventually(t, fmt.Sprintf("%s names %v", r.member.ID, want), func() bool { return slices.Equal(r.ids(), want) })
+		testkit.Eventually(t, fmt.Sprintf("%s names %v", r.member.ID, want), func() bool { return slices.Equal(r.ids(), want) })
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"rollcall/internal/testkit"
 )
 
 // Types of memberlist's messages.
@@ -117,7 +119,7 @@ func TestGarbageIsRefused(t *testing.T) {
 			for range times {
 				sendTo(t, c.network, all[0].Addr(), c.bytes)
 			}
-			eventually(t, "counted as "+c.reason, func() bool { return refused(t, all[0], c.reason) >= times })
+			testkit.Eventually(t, "counted as "+c.reason, func() bool { return refused(t, all[0], c.reason) >= times })
 			if n := all[0].log.count("refused a message"); n != 1 {
 				t.Errorf("logged %d times, want once", n)
 			}
@@ -140,8 +142,8 @@ func TestAnotherKeyIsRefused(t *testing.T) {
 	for name, keys := range map[string]string{"another key": keyFile(t, "", newKey(t)), "no key": ""} {
 		before := refused(t, all[0], reasonKey)
 		stranger := startReal(t, 5, func(c *Config, _ *tuning) { c.Keys, c.Join = keys, []string{all[0].Addr()} })
-		eventually(t, name+" is counted", func() bool { return refused(t, all[0], reasonKey) > before })
-		eventually(t, name+" is told why", func() bool {
+		testkit.Eventually(t, name+" is counted", func() bool { return refused(t, all[0], reasonKey) > before })
+		testkit.Eventually(t, name+" is told why", func() bool {
 			return strings.Contains(stranger.Status().LastJoin, "gossip key")
 		})
 		if err := stranger.Ready(); err == nil || !strings.Contains(err.Error(), "no seed") {
@@ -159,8 +161,8 @@ func TestAnotherKeyIsRefused(t *testing.T) {
 func TestAnotherClusterIsRefused(t *testing.T) {
 	all := realCluster(t, 2, nil)
 	stranger := startReal(t, 5, func(c *Config, _ *tuning) { c.Cluster, c.Join = "other", []string{all[0].Addr()} })
-	eventually(t, "counted", func() bool { return refused(t, all[0], reasonCluster) > 0 })
-	eventually(t, "told why", func() bool {
+	testkit.Eventually(t, "counted", func() bool { return refused(t, all[0], reasonCluster) > 0 })
+	testkit.Eventually(t, "told why", func() bool {
 		return strings.Contains(stranger.Status().LastJoin, "cluster's name")
 	})
 	together(t, all...)
@@ -173,13 +175,13 @@ func TestMemberWithAnInvalidDescriptionIsRefused(t *testing.T) {
 	if _, err := rogue.Join([]string{all[0].Addr()}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "counted", func() bool { return refused(t, all[0], reasonMeta) > 0 })
+	testkit.Eventually(t, "counted", func() bool { return refused(t, all[0], reasonMeta) > 0 })
 	together(t, all...)
 
 	// Seen from a node that would join it, there is no cluster.
 	other := startRogue(t, "127.0.2.51").LocalNode().Address()
 	alone := startReal(t, 6, func(c *Config, _ *tuning) { c.Join = []string{other} })
-	eventually(t, "told why", func() bool {
+	testkit.Eventually(t, "told why", func() bool {
 		return strings.Contains(alone.Status().LastJoin, errMeta.Error())
 	})
 	if alone.Ready() == nil || len(alone.ids()) > 0 {
@@ -214,7 +216,7 @@ func TestStreamsAreBounded(t *testing.T) {
 		}
 		open = append(open, c)
 	}
-	eventually(t, "refused", func() bool { return refused(t, all[0], reasonStreams) >= maxHostStreams })
+	testkit.Eventually(t, "refused", func() bool { return refused(t, all[0], reasonStreams) >= maxHostStreams })
 	third := startReal(t, 2, func(c *Config, _ *tuning) { c.Join = []string{all[0].Addr()} }) // from another address
 	together(t, append(all, third)...)
 	if n := refused(t, all[0], reasonCluster); n != 0 {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 const many = 16
@@ -16,7 +16,7 @@ const many = 16
 // in twenty of these starts leaves a member out.
 func TestSimulatedStart(t *testing.T) {
 	var seeds []uint64
-	for i := range uint64(norace.Size(40, 4)) {
+	for i := range uint64(testkit.Size(40, 4)) {
 		seeds = append(seeds, i+1)
 	}
 	simulate(t, seedsOf(seeds...), 9, func(w *world) {
@@ -58,7 +58,7 @@ func TestSimulatedSplit(t *testing.T) {
 		apart         time.Duration
 		members, left int
 	}
-	for _, c := range norace.Cases(split{5 * time.Minute, 6, 3}, split{45 * time.Second, many, 9}) {
+	for _, c := range testkit.Cases(split{5 * time.Minute, 6, 3}, split{45 * time.Second, many, 9}) {
 		simulate(t, seedsOf(1), c.members, func(w *world) {
 			w.until(5*time.Second, ids(0, c.members)...)
 			left, right := w.wiresOf(0, c.left), w.wiresOf(c.left, c.members)
@@ -153,13 +153,13 @@ func TestSimulatedFalseDeath(t *testing.T) {
 // out of each list 8 times on average. With it, less than once, because that takes a search that coincides with a
 // break.
 func TestSimulatedFlapping(t *testing.T) {
-	seeds := seedsOf([]uint64{1, 2, 3, 4, 5, 6, 7, 8}[:norace.Size(8, 3)]...)
+	seeds := seedsOf([]uint64{1, 2, 3, 4, 5, 6, 7, 8}[:testkit.Size(8, 3)]...)
 	left := 0
 	simulate(t, seeds, 4, func(w *world) {
 		w.until(5*time.Second, ids(0, 4)...)
 		w.mark()
 		flapping, others := w.wiresOf(3, 4), w.wiresOf(0, 3)
-		for range norace.Size(50, 10) {
+		for range testkit.Size(50, 10) {
 			w.wires.split(flapping, others, false, false)
 			time.Sleep(1100 * time.Millisecond)
 			w.wires.split(flapping, others, false, true)

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/shard"
 
 	"pgregory.net/rapid"
@@ -50,7 +50,7 @@ func TestTableIsAFunctionOfTheSetOfMembers(t *testing.T) {
 }
 
 func TestEveryTableSatisfiesTheInvariants(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		table := NewTable(1, rapid.SliceOfN(anyMember(rapid.String()), 1, 100).Draw(t, "members"))
 		owning, zones := 0, map[string]bool{}
@@ -86,7 +86,7 @@ func TestEveryTableSatisfiesTheInvariants(t *testing.T) {
 // A restarted member gets its shards back, even at another address or with other roles. Ownership depends only on the
 // IDs of the members that can own shards.
 func TestOwnershipOutlastsTheProcess(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		m := NewTable(1, rapid.SliceOfN(anyMember(rapid.String()), 1, 20).Draw(t, "members")).Members
 		again := slices.Clone(m)

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/shard"
 
 	"pgregory.net/rapid"
@@ -76,7 +76,7 @@ func checkBalance(t rapid.TB, table *Table, n int) {
 }
 
 func TestNobodyOwnsFarMoreThanTheAverage(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	for kind, name := range names {
 		t.Run(kind, func(t *testing.T) {
 			for n := 1; n <= 100; n++ {
@@ -107,7 +107,7 @@ func leave(full *Table, who int) float64 {
 // The average number of moves is within the limit at every cluster size. A single join or leave can exceed it from 75
 // members on, where members often reach the bound. See docs/adr/0004.
 func TestJoinAndLeaveMoveLittleElse(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	const mean, single = 1.2, 1.4
 	for kind, name := range names {
 		t.Run(kind, func(t *testing.T) {
@@ -135,7 +135,7 @@ func TestJoinAndLeaveMoveLittleElse(t *testing.T) {
 
 // The next owner of a shard already has a copy, unless it is in the same zone as the owner.
 func TestNextOwnerHoldsTheShard(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	for _, n := range []int{4, 10, 40, 100} {
 		full := NewTable(1, list(n, 1, names["hosts"]))
 		moved, missing := 0, 0

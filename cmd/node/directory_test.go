@@ -18,7 +18,7 @@ import (
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/directory"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -94,7 +94,7 @@ func TestImportThatIsNotAnsweredHasAnUnknownOutcome(t *testing.T) {
 // The guide's commands run as they are printed, with this node's address and tenant.
 func TestCurlCommandsOfTheGuideWork(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
-		skip.OutsideCI(t, "curl is not installed: tools/need curl")
+		testkit.LeaveOut(t, "curl is not installed: tools/need curl")
 	}
 	guide, err := os.ReadFile("../../docs/organisation.md")
 	if err != nil {

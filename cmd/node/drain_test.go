@@ -19,6 +19,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -35,16 +36,6 @@ func (m *member) ended(t *testing.T) error {
 	case <-time.After(45 * time.Second):
 		t.Fatalf("the process does not end\n%s", m.log)
 		return nil
-	}
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(40 * time.Second); !ok(); {
-		if time.Now().After(deadline) {
-			t.Fatal("never happened: " + what)
-		}
-		<-time.After(20 * time.Millisecond)
 	}
 }
 
@@ -135,7 +126,7 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 	if err := bob.Watch(t.Context(), slices.Collect(maps.Keys(versions))...); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "bob sees everybody", func() bool {
+	testkit.Eventually(t, "bob sees everybody", func() bool {
 		for user, v := range versions {
 			if p, ok := bob.Presence(user); !ok || p.Version != v {
 				return false
@@ -156,7 +147,7 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 		t.Errorf("the drained process ended with %v\n%s", err, a.log)
 	}
 	t.Logf("drained and ended within %s: %s", time.Since(began), strings.TrimSpace(out.String()))
-	eventually(t, "alice is at the other node", func() bool {
+	testkit.Eventually(t, "alice is at the other node", func() bool {
 		s := alice.State()
 		return s.Status == client.Connected && s.Server == b.url
 	})
@@ -209,7 +200,7 @@ func TestSecondSignalEndsADrainAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the drain has begun", func() bool {
+	testkit.Eventually(t, "the drain has begun", func() bool {
 		_, body := request(t, http.MethodGet, a.url+"/readyz", "", "")
 		return strings.Contains(body, `"draining"`)
 	})

@@ -13,6 +13,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/internal/health"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -60,7 +61,7 @@ func TestHealthFollowsTheLossOfNodes(t *testing.T) {
 	if err := bob.Watch(t.Context(), aliceID); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "bob has a first state", func() bool { _, ok := bob.Presence(aliceID); return ok })
+	testkit.Eventually(t, "bob has a first state", func() bool { _, ok := bob.Presence(aliceID); return ok })
 	if _, err := alice.Publish(t.Context(), client.Device{Availability: presence.Busy}); err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth/devissuer"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -58,7 +58,7 @@ func administered(t *testing.T, dir string, others int) {
 func TestJoiningNodeRevealsNothingThatPoliciesHide(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	dir := t.TempDir()
-	administered(t, filepath.Join(dir, "n1"), norace.Size(250, 10))
+	administered(t, filepath.Join(dir, "n1"), testkit.Size(250, 10))
 	one := joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
 	occupied(t, one.url)
 	users := make([]string, others)

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // recipeBlocks returns the shell blocks of the section "Recipes", with the example hosts replaced by the test's servers.
@@ -72,7 +72,7 @@ func TestRecipes(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"curl", "jq"} {
 		if _, err := exec.LookPath(program); err != nil {
-			skip.OutsideCI(t, "%s is not installed: tools/need %[1]s", program)
+			testkit.LeaveOut(t, "%s is not installed: tools/need %[1]s", program)
 		}
 	}
 	var color atomic.Value

@@ -17,7 +17,7 @@ import (
 
 	"rollcall/cluster/devca"
 	"rollcall/cmd/settings"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // The tests of this file take the settings from Flags, so a new one needs no line here.
@@ -150,7 +150,7 @@ func TestEveryMangledSettingIsRefused(t *testing.T) {
 }
 
 func TestSpaceAroundASettingIsDroppedOrRefused(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	for name, value := range everySetting(production(t)) {
 		for source, read := range sources {
 			clean, err := read(t, nil, name, value)
@@ -172,7 +172,7 @@ func nature(s *Flags) string {
 }
 
 func TestNoMissingSettingChangesANodeSilently(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	inUse := production(t)
 	before, _ := withFile(t, inUse, "", "", settings.Input{})
 	for name := range everySetting(inUse) {

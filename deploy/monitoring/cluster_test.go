@@ -16,6 +16,7 @@ import (
 	"rollcall/client"
 	"rollcall/cluster/devca"
 	"rollcall/cmd/serve"
+	"rollcall/internal/testkit"
 )
 
 // TestCluster starts three nodes with mutual TLS. Later steps count what earlier ones have done.
@@ -43,7 +44,7 @@ func startCluster(t *testing.T, dir, collector string) (nodes []*node) {
 		Dir: filepath.Join(dir, "secrets"), Cluster: "test", Now: time.Now(), Valid: 1000 * time.Hour,
 		Nodes: []devca.Node{{Name: "a"}, {Name: "b"}, {Name: "c"}},
 	}
-	check(t, devca.Write(secrets))
+	testkit.Must(t, devca.Write(secrets))
 	var seeds []string
 	for _, n := range secrets.Nodes {
 		m := startNode(t, &serve.Flags{
@@ -91,7 +92,7 @@ func warningsIn(t *testing.T, dir string) (warnings []string, late bool) {
 	t.Helper()
 	for line := range strings.Lines(read(t, dir+"/a.log") + read(t, dir+"/b.log") + read(t, dir+"/c.log")) {
 		var entry struct{ Level, Msg string }
-		check(t, json.Unmarshal([]byte(line), &entry))
+		testkit.Must(t, json.Unmarshal([]byte(line), &entry))
 		late = late || lateness.MatchString(entry.Msg)
 		if entry.Level != "INFO" || entry.Msg == "request" {
 			warnings = append(warnings, line)
@@ -112,7 +113,7 @@ func counted(t *testing.T, m *node) {
 			t.Errorf("a part of %s is in the metrics", path)
 		}
 	}
-	check(t, dial(t, m, "carol").SignOut(t.Context()))
+	testkit.Must(t, dial(t, m, "carol").SignOut(t.Context()))
 	awaitMetric(t, m, `rollcall_sockets_closed_total\{code="1000"\} [1-9]`)
 	awaitMetric(t, m, `rollcall_publish_delivery_seconds_count [1-9]`)
 	awaitMetric(t, m, `rollcall_store_disk_free_bytes [1-9]`)
@@ -121,8 +122,8 @@ func counted(t *testing.T, m *node) {
 func dial(t *testing.T, m *node, user string) *client.Client {
 	t.Helper()
 	c, err := client.Dial(t.Context(), client.Config{Server: m.URL, Token: client.StaticToken(token(t, m, user))})
-	check(t, err)
-	t.Cleanup(func() { check(t, c.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, c.Close()) })
 	return c
 }
 
@@ -131,7 +132,7 @@ func token(t *testing.T, m *node, user string) string {
 	var grant struct {
 		Token string `json:"access_token"`
 	}
-	check(t, json.Unmarshal([]byte(call(t, "GET", m.URL+"/dev/token?user="+user, "")), &grant))
+	testkit.Must(t, json.Unmarshal([]byte(call(t, "GET", m.URL+"/dev/token?user="+user, "")), &grant))
 	return grant.Token
 }
 
@@ -160,28 +161,21 @@ func within(d time.Duration, ok func() bool) bool {
 func call(t *testing.T, method, url, body string, header ...string) string {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
-	check(t, err)
+	testkit.Must(t, err)
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
 	res, err := http.DefaultClient.Do(r)
-	check(t, err)
-	defer func() { check(t, res.Body.Close()) }()
+	testkit.Must(t, err)
+	defer func() { testkit.Must(t, res.Body.Close()) }()
 	text, err := io.ReadAll(res.Body)
-	check(t, err)
+	testkit.Must(t, err)
 	return string(text)
 }
 
 func read(t *testing.T, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(path)
-	check(t, err)
+	testkit.Must(t, err)
 	return string(b)
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

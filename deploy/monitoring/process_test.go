@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"rollcall/cmd/serve"
+	"rollcall/internal/testkit"
 )
 
 // asNode holds the flags with which the test's binary is a node. Each node needs a process: gRPC has
@@ -53,15 +54,15 @@ var started = regexp.MustCompile(`.*"the node has started".*\n`)
 func startNode(t *testing.T, flags *serve.Flags) *node {
 	t.Helper()
 	text, err := json.Marshal(flags)
-	check(t, err)
+	testkit.Must(t, err)
 	log, err := os.Create(flags.Data + ".log")
-	check(t, err)
-	defer func() { check(t, log.Close()) }()
+	testkit.Must(t, err)
+	defer func() { testkit.Must(t, log.Close()) }()
 	c := exec.CommandContext(context.WithoutCancel(t.Context()), os.Args[0])
 	c.Env, c.Stdout, c.Stderr = append(os.Environ(), asNode+"="+string(text)), log, log
 	input, err := c.StdinPipe()
-	check(t, err)
-	check(t, c.Start())
+	testkit.Must(t, err)
+	testkit.Must(t, c.Start())
 	n := &node{stop: sync.OnceFunc(func() {
 		_ = input.Close()
 		if err := c.Wait(); err != nil {

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"rollcall/internal/testkit"
 )
 
 type rule struct {
@@ -22,7 +24,7 @@ type rule struct {
 func rules(t *testing.T) (all []rule) {
 	t.Helper()
 	var file struct{ Groups []struct{ Rules []rule } }
-	check(t, yaml.Unmarshal([]byte(read(t, "alerts.yaml")), &file))
+	testkit.Must(t, yaml.Unmarshal([]byte(read(t, "alerts.yaml")), &file))
 	for _, g := range file.Groups {
 		all = append(all, g.Rules...)
 	}
@@ -43,7 +45,7 @@ func dashboard(t *testing.T) (targets []target, variables []string) {
 			List []struct{ Type, Query string }
 		}
 	}
-	check(t, json.Unmarshal([]byte(read(t, "dashboard.json")), &file))
+	testkit.Must(t, json.Unmarshal([]byte(read(t, "dashboard.json")), &file))
 	for _, p := range file.Panels {
 		targets = append(targets, p.Targets...)
 	}
@@ -79,7 +81,7 @@ func TestDashboardIsPromQL(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("  - {record: query%d, expr: %q}", i, strings.ReplaceAll(q.Expr, "$__rate_interval", "1m")))
 	}
 	file := filepath.Join(t.TempDir(), "rules.yaml")
-	check(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600))
+	testkit.Must(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600))
 	promtool(t, "", "check", "rules", file)
 }
 

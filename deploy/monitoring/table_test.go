@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"rollcall/internal/testkit"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the table of metrics in README.md anew")
@@ -55,7 +57,7 @@ func documented(t *testing.T, metrics map[string]*metric) {
 	}
 	before, table, _ := strings.Cut(read(t, page), head)
 	if *rewrite {
-		check(t, os.WriteFile(page, []byte(before+head+want.String()), 0o644))
+		testkit.Must(t, os.WriteFile(page, []byte(before+head+want.String()), 0o644))
 	} else if diff := cmp.Diff(table, want.String()); diff != "" {
 		t.Errorf("run: go test ./deploy/monitoring -run TestCluster -rewrite\n%s", diff)
 	}

@@ -22,6 +22,7 @@ import (
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/explain"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/persistence/history"
@@ -29,13 +30,6 @@ import (
 )
 
 const connections = 64
-
-func must(b *testing.B, err error) {
-	b.Helper()
-	if err != nil {
-		b.Fatal(err)
-	}
-}
 
 func person(i int64) presence.UserID {
 	return presence.UserID{Tenant: devissuer.HomeTenant, MRI: fmt.Sprintf("8:orgid:00000000-0000-4000-8000-%012d", i)}
@@ -54,7 +48,7 @@ func (p *publishers) run(b *testing.B, next func(i int64) bool) {
 	var wg sync.WaitGroup
 	for _, n := range p.nodes {
 		token, err := n.Issuer.AppToken(p.tenant, time.Hour)
-		must(b, err)
+		testkit.Must(b, err)
 		for range connections / len(p.nodes) {
 			wg.Go(func() {
 				if err := p.connection(strings.TrimPrefix(n.URL, "http://"), token, next); err != nil {
@@ -91,7 +85,7 @@ func (p *publishers) connection(host, token string, next func(int64) bool) error
 
 func cpu(b *testing.B) float64 {
 	var u syscall.Rusage
-	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
+	testkit.Must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return float64(u.Utime.Nano() + u.Stime.Nano())
 }
 
@@ -106,7 +100,7 @@ func BenchmarkHistoryCost(b *testing.B) {
 	off := presence.DefaultPolicy(dave.Tenant)
 	off.History = 0
 	_, err := n.Front.Actors.SetPolicy(b.Context(), off)
-	must(b, err)
+	testkit.Must(b, err)
 	tenants := [2]presence.TenantID{off.Tenant, devissuer.HomeTenant}
 	round := func(tenant presence.TenantID) float64 {
 		p.tenant = tenant
@@ -123,7 +117,7 @@ func BenchmarkHistoryCost(b *testing.B) {
 		without, added = append(without, cost[0]), append(added, 100*(cost[1]/cost[0]-1))
 	}
 	perSecond := int64(float64(p.count.Load())/b.Elapsed().Seconds()) + 1
-	must(b, n.Close())
+	testkit.Must(b, n.Close())
 	publish := percentile(without, 50)
 	b.ReportMetric(publish, "ns/op")
 	b.ReportMetric(percentile(added, 50)+100*costOfFiles(b, perSecond)/publish, "%-for-history")
@@ -141,7 +135,7 @@ func costOfFiles(b *testing.B, perSecond int64) float64 {
 			log.Append(history.NewRecord(person(i), 1, entry))
 		}
 		before := cpu(b)
-		must(b, log.Flush(history.Retention{Of: keepADay}))
+		testkit.Must(b, log.Flush(history.Retention{Of: keepADay}))
 		costs = append(costs, (cpu(b)-before)/float64(perSecond))
 	}
 	return percentile(costs, 50)
@@ -157,8 +151,8 @@ func percentile(list []float64, p int) float64 {
 func startWithHistory(b *testing.B, u presence.UserID, entries int, end time.Time, join []string) *gatewaytest.Node {
 	dir := filepath.Join(b.TempDir(), "data")
 	store, err := persistence.Open(persistence.Config{Dir: dir, NoSync: true, Ballast: -1})
-	must(b, err)
-	must(b, store.Close())
+	testkit.Must(b, err)
+	testkit.Must(b, store.Close())
 	log := history.Open(filepath.Join(dir, persistence.HistoryDir), func() bool { return true })
 	users := []presence.UserID{u}
 	for i := 0; len(users) < 25; i++ {
@@ -180,7 +174,7 @@ func startWithHistory(b *testing.B, u presence.UserID, entries int, end time.Tim
 		if i%10 < 9 {
 			continue
 		}
-		must(b, log.Flush(history.Retention{Now: end, Of: keepADay}))
+		testkit.Must(b, log.Flush(history.Retention{Now: end, Of: keepADay}))
 	}
 	return gatewaytest.Start(b, gatewaytest.Options{Dir: dir, Cluster: &gateway.ClusterConfig{Name: "bench", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
 }
@@ -236,13 +230,13 @@ func explainUnderLoad(b *testing.B, entries int) {
 		time.Sleep(time.Until(begun.Add(time.Duration(i) * 50 * time.Millisecond)))
 		asked := time.Now()
 		_, err := p.nodes[i%len(p.nodes)].Front.Actors.Read(b.Context(), u, u)
-		must(b, err)
+		testkit.Must(b, err)
 		floor, asked = append(floor, time.Since(asked).Seconds()*1000), time.Now()
 		res, err := http.Get(p.nodes[i%len(p.nodes)].Admin + "/admin/v1/explain?user=" + u.String())
-		must(b, err)
+		testkit.Must(b, err)
 		body, _ := io.ReadAll(res.Body)
 		took = append(took, time.Since(asked).Seconds()*1000)
-		must(b, res.Body.Close())
+		testkit.Must(b, res.Body.Close())
 		var r explain.Report
 		if res.StatusCode != http.StatusOK || i == 0 && (json.Unmarshal(body, &r) != nil || len(r.History.Entries) != entries) {
 			b.Fatalf("%d entries: %.300s", len(r.History.Entries), body)

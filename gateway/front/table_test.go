@@ -4,11 +4,11 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 func TestTableIsBounded(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	var tb table[int, int]
 	tb.init()
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)

@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // wireTap is the transport underneath a client's TLS connection.
@@ -204,7 +204,7 @@ type keyChanger struct {
 
 func (p tlsPeer) changeKeys() *keyChanger {
 	if p.Conn.(*tls.Conn).ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
-		skip.OutsideCI(p.t, "this processor has no AES")
+		testkit.LeaveOut(p.t, "this processor has no AES")
 	}
 	secret, _ := hex.DecodeString(regexp.MustCompile(`CLIENT_TRAFFIC_SECRET_0 \w+ (\w+)`).FindStringSubmatch(p.below.keys.String())[1])
 	return &keyChanger{secret: secret, seq: 1} // after the request

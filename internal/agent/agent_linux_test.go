@@ -22,6 +22,7 @@ import (
 	"rollcall/internal/agent"
 	"rollcall/internal/agent/account"
 	"rollcall/internal/agent/desktoptest"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -173,9 +174,9 @@ func TestNoStateFromBeforeArrivingIsShown(t *testing.T) {
 			faded.Store(true)
 		}
 	}})
-	must(t, err)
+	testkit.Must(t, err)
 	defer func() { _ = carol.Close() }()
-	must(t, carol.Watch(t.Context(), gatewaytest.MRI(t, "alice")))
+	testkit.Must(t, carol.Watch(t.Context(), gatewaytest.MRI(t, "alice")))
 
 	f.shell.SetIdleOnce(6 * time.Minute)
 	run(t, config(t, folder))
@@ -213,7 +214,7 @@ func TestTwoComputersAndTwoAgents(t *testing.T) {
 	desktoptest.Isolate(t) // the first agent stays connected to the first desktop
 	run(t, config(t, laptop))
 	f.sees(presence.ActAvailable)
-	must(t, laptop.Stop(t.Context()))
+	testkit.Must(t, laptop.Stop(t.Context()))
 	f.sees(presence.ActAway)
 	if s, err := laptop.Status(); s.Running || err != nil {
 		t.Errorf("after Stop: %+v, %v", s, err)
@@ -261,7 +262,7 @@ func TestARevokedKeyAsksForASignIn(t *testing.T) {
 	f.signIn(folder, f.node.URL, "new")
 	untilStatus(t, folder, agent.Connected)
 	_, err := folder.Accounts().Remove(t.Context())
-	must(t, err)
+	testkit.Must(t, err)
 	untilStatus(t, folder, agent.SignInNeeded)
 }
 
@@ -287,13 +288,13 @@ func TestAPersonalKeysConnectionSeesNobody(t *testing.T) {
 	}
 
 	page := f.dial(f.node.User(t, "alice"), "page")
-	must(t, page.Watch(t.Context(), bob))
+	testkit.Must(t, page.Watch(t.Context(), bob))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	ws, _, err := websocket.Dial(ctx, f.node.URL+"/v1/stream", nil) //nolint:bodyclose // the library closes it
-	must(t, err)
+	testkit.Must(t, err)
 	defer func() { _ = ws.CloseNow() }()
-	must(t, ws.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"type":"hello","token":%q,"endpoint":"page"}`, secret)))
+	testkit.Must(t, ws.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"type":"hello","token":%q,"endpoint":"page"}`, secret)))
 	for err == nil {
 		var frame []byte
 		if _, frame, err = ws.Read(ctx); strings.Contains(string(frame), bob) {

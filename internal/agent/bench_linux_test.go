@@ -15,7 +15,7 @@ import (
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/agent"
 	"rollcall/internal/agent/desktoptest"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -23,12 +23,12 @@ import (
 func startProgram(b *testing.B, f *office, args ...string) int {
 	program := cmp.Or(os.Getenv("ROLLCALL_NODE"), "../../bin/node")
 	if _, err := os.Stat(program); err != nil {
-		skip.OutsideCI(b, "the program is not built: make build")
+		testkit.LeaveOut(b, "the program is not built: make build")
 	}
 	folder := agent.Folder(b.TempDir())
 	f.signIn(folder, f.node.URL, "desk")
 	cmd := exec.Command(program, append([]string{"agent", "--dir", string(folder)}, args...)...)
-	must(b, cmd.Start())
+	testkit.Must(b, cmd.Start())
 	b.Cleanup(func() { _, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait() })
 	f.sees(presence.ActAvailable)
 	return cmd.Process.Pid
@@ -70,12 +70,12 @@ func BenchmarkIdle(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(100*(cpuTime(b, pid)-before).Seconds()/b.Elapsed().Seconds(), "%-of-a-core")
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	must(b, err)
+	testkit.Must(b, err)
 	for field, unit := range map[string]string{"VmRSS:": "MiB-resident", "RssAnon:": "MiB-private"} {
 		var kib float64
 		_, rest, _ := strings.Cut(string(status), field)
 		_, err := fmt.Sscan(rest, &kib)
-		must(b, err)
+		testkit.Must(b, err)
 		b.ReportMetric(kib/1024, unit)
 	}
 }
@@ -86,9 +86,9 @@ func cpuTime(b *testing.B, pid int) (sum time.Duration) {
 	for _, path := range threads {
 		var ran int64
 		text, err := os.ReadFile(path)
-		must(b, err)
+		testkit.Must(b, err)
 		_, err = fmt.Sscan(string(text), &ran)
-		must(b, err)
+		testkit.Must(b, err)
 		sum += time.Duration(ran)
 	}
 	return sum

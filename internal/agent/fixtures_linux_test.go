@@ -18,19 +18,13 @@ import (
 	"rollcall/internal/agent"
 	"rollcall/internal/agent/account"
 	"rollcall/internal/agent/desktoptest"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"), goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"))
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // office is a node and a GNOME desktop. Alice uses the desktop, and Bob watches her.
@@ -48,14 +42,14 @@ func newOffice(t testing.TB, o gatewaytest.Options) *office {
 	f := &office{t: t, node: gatewaytest.Start(t, o), login: desktoptest.StartLogind(t), shell: desktoptest.StartShell(t, "org.gnome.ScreenSaver")}
 	f.setPolicy(func(p *client.Policy) { p.ChangeInterval = 0 })
 	f.bob = f.dial(f.node.User(t, "bob"), "")
-	must(t, f.bob.Watch(t.Context(), gatewaytest.MRI(t, "alice")))
+	testkit.Must(t, f.bob.Watch(t.Context(), gatewaytest.MRI(t, "alice")))
 	return f
 }
 
 func (f *office) dial(token, endpoint string) *client.Client {
 	f.t.Helper()
 	c, err := client.Dial(f.t.Context(), client.Config{Server: f.node.URL, Token: client.StaticToken(token), Endpoint: endpoint})
-	must(f.t, err)
+	testkit.Must(f.t, err)
 	f.t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -63,20 +57,20 @@ func (f *office) dial(token, endpoint string) *client.Client {
 func (f *office) setPolicy(change func(*client.Policy)) {
 	f.t.Helper()
 	api, err := client.NewAPI(client.Config{Server: f.node.URL, Token: client.StaticToken(f.node.App(f.t))})
-	must(f.t, err)
+	testkit.Must(f.t, err)
 	_, err = api.UpdatePolicy(f.t.Context(), devissuer.HomeTenant.String(), change)
-	must(f.t, err)
+	testkit.Must(f.t, err)
 }
 
 // asAlice makes a request with Alice's sign-in, and decodes the answer into result.
 func (f *office) asAlice(method, path, body string, result any) {
 	f.t.Helper()
 	request, err := http.NewRequest(method, f.node.URL+path, strings.NewReader(body))
-	must(f.t, err)
+	testkit.Must(f.t, err)
 	request.Header.Set("Authorization", "Bearer "+f.node.User(f.t, "alice"))
 	request.Header.Set("Content-Type", "application/json")
 	answer, err := http.DefaultClient.Do(request)
-	must(f.t, err)
+	testkit.Must(f.t, err)
 	defer func() { _ = answer.Body.Close() }()
 	if answer.StatusCode >= 300 || result != nil && json.NewDecoder(answer.Body).Decode(result) != nil {
 		f.t.Fatalf("%s %s: %s", method, path, answer.Status)
@@ -96,8 +90,8 @@ func (f *office) signIn(folder agent.Folder, server, name string) key {
 	f.t.Helper()
 	k := f.newKey(`{"name":"` + name + `"}`)
 	a, err := account.WithKey(f.t.Context(), server, []byte("\ufeffBearer "+k.Secret+"\r\n"))
-	must(f.t, err)
-	must(f.t, folder.Accounts().Save(f.t.Context(), a))
+	testkit.Must(f.t, err)
+	testkit.Must(f.t, folder.Accounts().Save(f.t.Context(), a))
 	return k
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
-	"rollcall/internal/norace"
 	"rollcall/internal/replicated"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/persistence"
@@ -155,7 +155,7 @@ func TestDocumentedLimits(t *testing.T) {
 }
 
 func TestFullTenantLeavesRoomForOthers(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	k := newKeys(t, nil)
 	fill(k, MaxPerTenant-1)
 	create(t, k, alice.MRI, "last")

@@ -13,6 +13,7 @@ import (
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/directory"
 	"rollcall/internal/node"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/web"
@@ -28,34 +29,18 @@ type member struct {
 
 func start(t *testing.T, now func() time.Time, cluster *node.ClusterConfig) member {
 	public, err := node.Listen("127.0.0.1:0")
-	must(t, err)
+	testkit.Must(t, err)
 	url := "http://" + public.Addr().String()
 	issuer, err := devissuer.New(devissuer.Config{URL: url + "/dev", Audience: node.Audience, Now: now})
-	must(t, err)
+	testkit.Must(t, err)
 	n, err := node.Start(t.Context(), node.Config{
 		Server: node.ServerConfig{Public: public}, Base: url, Issuer: issuer, Page: web.Handler(), Now: now, Cluster: cluster,
 		Store: persistence.Config{Dir: t.TempDir(), NoSync: true, Ballast: -1},
 		Log:   slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, n.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, n.Close()) })
 	return member{n, t, url}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("never true:", what)
-		}
-	}
 }
 
 func (m member) call(method, path, site string) (status int, body string) {
@@ -63,7 +48,7 @@ func (m member) call(method, path, site string) (status int, body string) {
 	r.Header.Set("Sec-Fetch-Site", site)
 	r.Close = true
 	answer, err := http.DefaultClient.Do(r)
-	must(m.t, err)
+	testkit.Must(m.t, err)
 	defer func() { _ = answer.Body.Close() }()
 	text, _ := io.ReadAll(answer.Body)
 	return answer.StatusCode, string(text)
@@ -71,7 +56,7 @@ func (m member) call(method, path, site string) (status int, body string) {
 
 func (m member) ask() {
 	m.t.Helper()
-	eventually(m.t, "the request succeeds", func() bool {
+	testkit.Eventually(m.t, "the request succeeds", func() bool {
 		status, _ := m.call("POST", "/dev/company", "same-origin")
 		return status == http.StatusNoContent
 	})
@@ -79,7 +64,7 @@ func (m member) ask() {
 
 func (m member) people() []directory.Person {
 	page, err := m.Front.Directory.Of(devissuer.HomeTenant).People(directory.Query{})
-	must(m.t, err)
+	testkit.Must(m.t, err)
 	return page.Items
 }
 
@@ -125,13 +110,13 @@ func TestCompanyExistsOnlyOnRequestAndStopsAfterIt(t *testing.T) {
 	if len(m.people()) != 40 || simulated != 37 || photos < 20 || !entries.Active(alice) {
 		t.Errorf("%d people, %d simulated, %d photos", len(m.people()), simulated, photos)
 	}
-	eventually(t, "most people are online", func() bool { return len(m.online()) >= 20 })
+	testkit.Eventually(t, "most people are online", func() bool { return len(m.online()) >= 20 })
 	before := m.online()
 	if _, ok := before[alice]; ok {
 		t.Error("alice is simulated")
 	}
 	ahead.Add(int64(3 * time.Minute))
-	eventually(t, "people change state", func() bool {
+	testkit.Eventually(t, "people change state", func() bool {
 		changed := 0
 		for u, activity := range m.online() {
 			if old, ok := before[u]; ok && old != activity {
@@ -142,14 +127,14 @@ func TestCompanyExistsOnlyOnRequestAndStopsAfterIt(t *testing.T) {
 	})
 
 	// Sessions do not expire here, because timers follow the real clock.
-	eventually(t, "the simulation has stopped", func() bool {
+	testkit.Eventually(t, "the simulation has stopped", func() bool {
 		before = m.online()
 		ahead.Add(int64(3 * time.Minute))
 		time.Sleep(1500 * time.Millisecond) // longer than a step
 		return maps.Equal(before, m.online())
 	})
 	m.ask()
-	eventually(t, "the simulation runs again", func() bool { return !maps.Equal(before, m.online()) })
+	testkit.Eventually(t, "the simulation runs again", func() bool { return !maps.Equal(before, m.online()) })
 }
 
 func TestCompanyInACluster(t *testing.T) {
@@ -157,13 +142,13 @@ func TestCompanyInACluster(t *testing.T) {
 	seed, _ := first.Membership()
 	second := start(t, nil, &node.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{seed.Gossip}})
 	for _, m := range []member{first, second} {
-		eventually(t, "the cluster is ready", func() bool {
+		testkit.Eventually(t, "the cluster is ready", func() bool {
 			status, _ := m.call("GET", "/readyz", "none")
 			return status == http.StatusOK && len(m.Front.Actors.Table().Members) == 2
 		})
 	}
 	first.ask()
-	eventually(t, "the other node shows the company", func() bool { return len(second.online()) >= 20 })
+	testkit.Eventually(t, "the other node shows the company", func() bool { return len(second.online()) >= 20 })
 	second.ask()
 	if n := len(second.people()); n != 40 {
 		t.Errorf("the second request has left %d people", n)

@@ -16,6 +16,7 @@ import (
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/directorytest"
 	"rollcall/internal/ldapsync/ldaptest"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -45,13 +46,6 @@ type site struct {
 	admin  *ldap.Conn
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func personLDIF(uid string, more ...string) string {
 	return fmt.Sprintf("dn: uid=%s,%s\nobjectClass: inetOrgPerson\nuid: %[1]s\ncn: %[1]s\nsn: %[1]s\n%[3]s\n\n", uid, base, strings.Join(more, "\n"))
 }
@@ -72,9 +66,9 @@ func startSite(t *testing.T, settings, ldif string) *site {
 	}}
 	var err error
 	s.admin, err = ldap.DialURL(server.URL)
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = s.admin.Close() })
-	must(t, errors.Join(s.admin.Bind(ldaptest.Manager, ldaptest.ManagerPassword), s.config.Check()))
+	testkit.Must(t, errors.Join(s.admin.Bind(ldaptest.Manager, ldaptest.ManagerPassword), s.config.Check()))
 	return s
 }
 
@@ -85,7 +79,7 @@ func (s *site) syncer() *Syncer {
 func (s *site) sync(o Options) Report {
 	s.Helper()
 	report, err := s.syncer().Sync(s.Context(), o)
-	must(s, err)
+	testkit.Must(s, err)
 	return report
 }
 
@@ -105,7 +99,7 @@ func (s *site) members(group string) (names []string) {
 
 func (s *site) remove(uids ...string) {
 	for _, uid := range uids {
-		must(s, s.admin.Del(&ldap.DelRequest{DN: "uid=" + uid + "," + base}))
+		testkit.Must(s, s.admin.Del(&ldap.DelRequest{DN: "uid=" + uid + "," + base}))
 	}
 }
 
@@ -139,7 +133,7 @@ func TestPeopleGroupsAndPhotosAreCopied(t *testing.T) {
 	}
 
 	s.remove("bob")
-	must(t, s.admin.ModifyDN(ldap.NewModifyDNRequest("uid=ada,"+base, "uid=bob", true, "")))
+	testkit.Must(t, s.admin.ModifyDN(ldap.NewModifyDNRequest("uid=ada,"+base, "uid=bob", true, "")))
 	s.sync(Options{})
 	if bob := s.person("bob"); bob.SourceID != ada.SourceID || bob.Photo != ada.Photo || s.person("ada").SourceID != "" {
 		t.Errorf("after a rename to a leaver's uid: %+v", bob)
@@ -242,7 +236,7 @@ func TestActiveDirectoryForms(t *testing.T) {
 	}
 
 	l := newListing(directory.New(tenant, true), "objectGUID", false)
-	must(t, l.addPerson(ldap.NewEntry("CN=Ada", map[string][]string{
+	testkit.Must(t, l.addPerson(ldap.NewEntry("CN=Ada", map[string][]string{
 		"objectGUID": {"\x33\x22\x11\x00\x55\x44\x77\x66\x88\x99\xaa\xbb\xcc\xdd\xee\xff"}, "userAccountControl": {"514"},
 		"mail": {"ada@example.com"}, "proxyAddresses": {"SMTP:ada@example.com", "smtp:al@example.com", "X500:/o=x"},
 	})))
@@ -268,7 +262,7 @@ func FuzzEntries(f *testing.F) {
 		l := newListing(s, "uid", true)
 		e := ldap.NewEntry(dn, map[string][]string{"uid": {uid}, "cn": {value}, "mail": {value}, "jpegPhoto": {value}, attribute: {dn}})
 		members, _ := allMembers(ranges{}, e)
-		must(t, errors.Join(l.addPerson(e), l.addGroup(e, members)))
+		testkit.Must(t, errors.Join(l.addPerson(e), l.addGroup(e, members)))
 		if _, err := s.Plan(l.change(s, false)); err != nil {
 			t.Errorf("one entry stops the whole sync: %v", err)
 		}

@@ -14,7 +14,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/directorytest"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -415,7 +415,7 @@ func largeGroup(s *sender, size int) (body string) {
 }
 
 func TestWholeLargeGroupInOneRequest(t *testing.T) {
-	size := norace.Size(50_000, 2000)
+	size := testkit.Size(50_000, 2000)
 	s := newSender(t)
 	group := s.create("Groups", `{"displayName":"All"}`)
 	if got := len(s.expect(http.StatusOK, "PUT", group, largeGroup(s, size)).get("members").([]any)); got != size {

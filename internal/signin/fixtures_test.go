@@ -25,6 +25,7 @@ import (
 	"rollcall/gateway/auth/signer"
 	"rollcall/internal/node"
 	"rollcall/internal/signin"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/web"
@@ -183,11 +184,11 @@ type setup struct {
 func start(t *testing.T, p *provider, s setup) *member {
 	t.Helper()
 	public, err := node.Listen("127.0.0.1:0")
-	must(t, err)
+	testkit.Must(t, err)
 	verifier, err := auth.New(t.Context(), auth.Config{
 		Issuers: []string{p.URL}, Audiences: []string{audience, clientID}, Access: map[string]auth.Access{p.URL: s.access}, Now: p.now,
 	})
-	must(t, err)
+	testkit.Must(t, err)
 	c := node.Config{
 		Server: node.ServerConfig{Public: public}, Base: "http://" + public.Addr().String(), Verifier: verifier, Cluster: s.cluster,
 		Store: persistence.Config{Dir: cmp.Or(s.dir, t.TempDir()), NoSync: true, Ballast: -1},
@@ -203,8 +204,8 @@ func start(t *testing.T, p *provider, s setup) *member {
 		}
 	}
 	n, err := node.Start(t.Context(), c)
-	must(t, err)
-	t.Cleanup(func() { must(t, n.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, n.Close()) })
 	return &member{n, c.Base}
 }
 
@@ -224,25 +225,9 @@ func join(t *testing.T, p *provider, members []*member, s setup) []*member {
 func settle(t *testing.T, members []*member) {
 	t.Helper()
 	for _, m := range members {
-		eventually(t, "the cluster is ready", func() bool {
+		testkit.Eventually(t, "the cluster is ready", func() bool {
 			return len(m.Front.Actors.Table().Members) == len(members) && newBrowser(t).do("GET", m.url+"/readyz", nil).status == http.StatusOK
 		})
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("never true:", what)
-		}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 )
 
@@ -127,7 +128,7 @@ func TestSessionLastsForMonthsAndOverRestarts(t *testing.T) {
 		b.token(m)
 	}
 	abandoned.wantRefusal(m, "401 signed_out")
-	must(t, m.Close())
+	testkit.Must(t, m.Close())
 	b.token(start(t, p, setup{dir: dir}))
 }
 
@@ -158,12 +159,12 @@ func TestProviderOutageIsNoSignOut(t *testing.T) {
 
 func TestSessionEnds(t *testing.T) {
 	p, m := standalone(t, quirks{})
-	must(t, m.Front.Directory.SetEnabled(t.Context(), ada.Tenant, true))
+	testkit.Must(t, m.Front.Directory.SetEnabled(t.Context(), ada.Tenant, true))
 	list := func(inactive bool) {
 		_, err := m.Front.Directory.Apply(t.Context(), ada.Tenant, directory.Change{
 			People: []directory.Person{{User: ada, DisplayName: "Ada", Source: directory.CSV, Inactive: inactive}},
 		})
-		must(t, err)
+		testkit.Must(t, err)
 	}
 	for _, c := range []struct {
 		name, refusal string
@@ -182,8 +183,8 @@ func TestSessionEnds(t *testing.T) {
 		{"revocation of earlier tokens", "403 refused", func(*browser) {
 			p.wait(2 * time.Hour) // the session's token has expired, and the provider would issue a new one
 			r := &messages.Revocation{Tenant: ada.Tenant[:], Mri: ada.MRI, From: p.now().UnixMilli() - 1000, IssuedBefore: p.now().Add(-time.Minute).UnixMilli()}
-			must(t, m.Front.Actors.Revocations().Stamp(r))
-			must(t, m.Front.Actors.Revocations().Put(t.Context(), r))
+			testkit.Must(t, m.Front.Actors.Revocations().Stamp(r))
+			testkit.Must(t, m.Front.Actors.Revocations().Put(t.Context(), r))
 		}},
 	} {
 		t.Log(c.name)
@@ -228,9 +229,9 @@ func TestNamesReachTheDirectory(t *testing.T) {
 	for want, q := range map[string]quirks{"Ada Lovelace": {}, "Ada of Userinfo": {id: map[string]any{"name": nil}}} {
 		t.Run(want, func(t *testing.T) {
 			p, m := standalone(t, q)
-			must(t, m.Front.Directory.SetEnabled(t.Context(), ada.Tenant, true))
+			testkit.Must(t, m.Front.Directory.SetEnabled(t.Context(), ada.Tenant, true))
 			signIn(t, p, m, m).token(m)
-			eventually(t, "the entry has the name", func() bool {
+			testkit.Eventually(t, "the entry has the name", func() bool {
 				entry, _ := m.Front.Directory.Of(ada.Tenant).Person(ada)
 				return entry.DisplayName == want
 			})
@@ -265,8 +266,8 @@ func TestSessionsInACluster(t *testing.T) {
 	}
 
 	// All nodes that have served the page are replaced. The new one gets the cookies' key from the one without a page.
-	must(t, members[0].Close())
-	must(t, members[1].Close())
+	testkit.Must(t, members[0].Close())
+	testkit.Must(t, members[1].Close())
 	members = join(t, p, members[2:], setup{})
 	for _, b := range browsers {
 		b.token(members[1])

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 func events(t *testing.T, p *People, a Activity, d Disturbance, length time.Duration) []Event {
@@ -90,7 +90,7 @@ func TestDisturbances(t *testing.T) {
 // Everybody's day begins with a login and ends with a logout; in between every
 // publish changes something.
 func TestDay(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	p := Generate(office, 2)
 	atWork, inMeeting, atLunch := 0, 0, 0

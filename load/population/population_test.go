@@ -13,7 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 var office = Config{
@@ -22,7 +22,7 @@ var office = Config{
 }
 
 func TestSameSeedSamePeople(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	print := func(seed uint64) string {
 		p := Generate(office, seed)

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/load/population"
 )
 
@@ -26,7 +26,7 @@ func about(got, want int) bool { return math.Abs(float64(got-want)) <= 0.12*floa
 
 // One second of the load simulates an hour, starting on Friday at 00:00.
 func TestShiftsDecideWhichUsersAreLoggedIn(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	s, p, events := played(t, `duration: 48s
 activity:
@@ -66,7 +66,7 @@ activity:
 
 // One second of the load simulates a minute.
 func TestMeetingsAndCalls(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	const day = "duration: 240s\nactivity: {kind: day, start: '09:00', shifts: [{start: '07:30', end: '17:00', "
 	_, _, events := played(t, day+"meetings: 0.5}]}")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/shard"
 )
@@ -15,11 +16,11 @@ import (
 // The folder in testdata was written by cb9ce71, which has no format file.
 func TestFolderWithoutAFormatIsReadAndMarked(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.CopyFS(dir, os.DirFS("testdata/cb9ce71")))
+	testkit.Must(t, os.CopyFS(dir, os.DirFS("testdata/cb9ce71")))
 	l := open(dir)
 	want(t, l, ann, "first", "second")
 	l.Append(entry(ann, 0, "third"))
-	must(t, l.Flush(day))
+	testkit.Must(t, l.Flush(day))
 	want(t, open(dir), ann, "first", "second", "third")
 	if text, err := os.ReadFile(filepath.Join(dir, formatFile)); string(text) != "1\n" {
 		t.Errorf("the format file has %q, %v; want 1", text, err)
@@ -28,8 +29,8 @@ func TestFolderWithoutAFormatIsReadAndMarked(t *testing.T) {
 
 func TestFolderOfALaterFormatIsLeftAlone(t *testing.T) {
 	dir, later := t.TempDir(), []byte("records of a later release")
-	must(t, os.WriteFile(filepath.Join(dir, formatFile), []byte("2\n"), 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "00"), later, 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, formatFile), []byte("2\n"), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(dir, "00"), later, 0o600))
 	l := open(dir)
 	_, readErr := l.Read(ann)
 	l.Append(entry(ann, 0, "new"))
@@ -49,7 +50,7 @@ func TestFolderOfALaterFormatIsLeftAlone(t *testing.T) {
 func TestBucketIsReplacedOnlyByASyncedFile(t *testing.T) {
 	l := open(t.TempDir())
 	l.Append(entry(ann, time.Hour, "old"))
-	must(t, l.Flush(day))
+	testkit.Must(t, l.Flush(day))
 	errDisk := errors.New("the disk has failed")
 	l.syncFile = func(*os.File) error { return errDisk }
 	l.Append(entry(ann, 0, "new"))
@@ -58,6 +59,6 @@ func TestBucketIsReplacedOnlyByASyncedFile(t *testing.T) {
 	}
 	want(t, open(l.dir), ann, "old")
 	l.syncFile = (*os.File).Sync
-	must(t, l.Compact(0, nil, day))
+	testkit.Must(t, l.Compact(0, nil, day))
 	want(t, open(l.dir), ann, "old", "new")
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -42,20 +43,13 @@ func entry(u presence.UserID, age time.Duration, text string) Record {
 
 func open(dir string) *Log { return Open(dir, func() bool { return true }) }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func texts(t *testing.T, l *Log, u presence.UserID) (list []string) {
 	t.Helper()
 	b, err := l.Read(u)
-	must(t, err)
+	testkit.Must(t, err)
 	for _, r := range Union(b, b) {
 		var m messages.Sources
-		must(t, m.UnmarshalVT(r.Payload()))
+		testkit.Must(t, m.UnmarshalVT(r.Payload()))
 		list = append(list, m.Node)
 	}
 	return list
@@ -74,15 +68,15 @@ func TestDamageLosesOnlyOneRecord(t *testing.T) {
 		l.Append(entry(ann, time.Duration(9-i)*time.Hour, text))
 	}
 	want(t, l, ann, "flipped", "sound", "torn")
-	must(t, l.Flush(day))
+	testkit.Must(t, l.Flush(day))
 	b, err := os.ReadFile(l.buckets[0].path)
-	must(t, err)
+	testkit.Must(t, err)
 	b[atSize] ^= 1
-	must(t, os.WriteFile(l.buckets[0].path, b[:len(b)-2], 0o600))
+	testkit.Must(t, os.WriteFile(l.buckets[0].path, b[:len(b)-2], 0o600))
 	l = open(l.dir)
 	l.Append(entry(ben, 0, "behind the tear"))
 	l.Append(entry(ann, 0, "later"))
-	must(t, l.Flush(day))
+	testkit.Must(t, l.Flush(day))
 	want(t, open(l.dir), ann, "sound", "later")
 	want(t, l, ben, "behind the tear")
 }
@@ -93,10 +87,10 @@ func TestRetention(t *testing.T) {
 	l.Append(entry(ann, 30*time.Hour, "replaced"))
 	l.Append(entry(ann, 25*time.Hour, "start"))
 	l.Append(entry(ben, 9*24*time.Hour, "dormant"))
-	must(t, l.Compact(0, nil, day))
+	testkit.Must(t, l.Compact(0, nil, day))
 	want(t, open(l.dir), ann, "start", "recent")
 	want(t, l, ben)
-	must(t, l.Compact(0, nil, keeping(0)))
+	testkit.Must(t, l.Compact(0, nil, keeping(0)))
 	want(t, l, ann)
 }
 
@@ -107,7 +101,7 @@ func TestLargestUsersAreTrimmedFirst(t *testing.T) {
 	for i := 2000; i >= 0; i-- {
 		l.Append(entry(ann, time.Duration(i)*time.Second, fmt.Sprint(i)))
 		if i%100 == 0 {
-			must(t, l.Flush(day))
+			testkit.Must(t, l.Flush(day))
 			if info, err := os.Stat(l.buckets[0].path); err != nil || info.Size() > l.room {
 				t.Fatalf("the file: %+v, %v", info, err)
 			}
@@ -125,12 +119,12 @@ func TestFullDiskBoundsMemoryAndUsers(t *testing.T) {
 	for i := range 4000 {
 		l.Append(entry(ann, time.Duration(i)*time.Second, "x"))
 	}
-	must(t, l.Flush(day))
+	testkit.Must(t, l.Flush(day))
 	if files, _ := os.ReadDir(l.dir); len(files) > 0 || len(l.buckets[0].pending) > maxPending {
 		t.Errorf("%d files, %d bytes in memory", len(files), len(l.buckets[0].pending))
 	}
 	writable = true
-	must(t, l.Flush(day))
+	testkit.Must(t, l.Flush(day))
 	if got := len(texts(t, open(l.dir), ann)); got != MaxEntries {
 		t.Errorf("%d entries", got)
 	}
@@ -139,12 +133,12 @@ func TestFullDiskBoundsMemoryAndUsers(t *testing.T) {
 func TestFailedWriteIsTriedAgain(t *testing.T) {
 	l := open(t.TempDir())
 	l.Append(entry(ann, 0, "kept"))
-	must(t, os.Mkdir(l.buckets[0].path, 0o700))
+	testkit.Must(t, os.Mkdir(l.buckets[0].path, 0o700))
 	if l.Flush(day) == nil {
 		t.Fatal("a folder was written to")
 	}
-	must(t, os.Remove(l.buckets[0].path))
-	must(t, l.Flush(day))
+	testkit.Must(t, os.Remove(l.buckets[0].path))
+	testkit.Must(t, l.Flush(day))
 	want(t, open(l.dir), ann, "kept")
 }
 
@@ -156,11 +150,11 @@ func pull(t *testing.T, to, from *Log) (pages int) {
 		shards.Add(u.Shard())
 	}
 	m := &messages.PullHistory{Shards: shards.Bytes(), Until: noon.UnixMilli()}
-	must(t, to.FillHave(m))
+	testkit.Must(t, to.FillHave(m))
 	for {
 		page, err := from.Differing(m)
-		must(t, err)
-		must(t, to.Compact(0, page.Records, day))
+		testkit.Must(t, err)
+		testkit.Must(t, to.Compact(0, page.Records, day))
 		pages += min(len(page.Records), 1)
 		if m.After = page.After; m.After == 0 {
 			return pages
@@ -174,7 +168,7 @@ func TestPullFetchesMissingRecordsOnce(t *testing.T) {
 		for _, u := range neighbours {
 			full.Append(entry(u, time.Duration(i)*time.Hour, strings.Repeat("x", 10_000)))
 		}
-		must(t, full.Flush(day))
+		testkit.Must(t, full.Flush(day))
 	}
 	if first, second := pull(t, empty, full), pull(t, empty, full); first != 2 || second != 0 {
 		t.Errorf("%d pages, then %d", first, second)
@@ -186,7 +180,7 @@ func TestErasureReachesTheFilesOfACopyThatMissedIt(t *testing.T) {
 	for _, l := range []*Log{here, away} {
 		l.Append(entry(ann, time.Hour, "secret"))
 		l.Append(entry(ben, time.Hour, "other"))
-		must(t, l.Flush(day))
+		testkit.Must(t, l.Flush(day))
 	}
 	here.Append(Erasure(ann, ago(time.Minute)))
 	here.Append(entry(ann, 0, "after"))
@@ -198,7 +192,7 @@ func TestErasureReachesTheFilesOfACopyThatMissedIt(t *testing.T) {
 			t.Errorf("the file has %q, %v", b, err)
 		}
 	}
-	must(t, here.Flush(day))
+	testkit.Must(t, here.Flush(day))
 	check(here)
 	pull(t, here, away)
 	check(here)
@@ -225,7 +219,7 @@ func BenchmarkFullLog(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		l.Append(NewRecord(users[i%len(users)], ago(time.Hour)+presence.Version(i), m))
 		if i%50 == 0 {
-			must(b, l.Flush(day))
+			testkit.Must(b, l.Flush(day))
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.uber.org/goleak"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -86,7 +86,7 @@ var _, _ disk = (*Store)(nil), (*persistence.Store)(nil)
 
 // The same operations must give the same results in memory and on disk.
 func TestMemoryStoreMatchesTheStoreOnDisk(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	real, err := persistence.Open(persistence.Config{Dir: t.TempDir(), Ballast: -1, NoSync: true, Now: atNoon})
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,7 @@ package protocol
 import (
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // Each seeded bug must be found within so many seeds.
@@ -21,7 +21,7 @@ var seededBugs = map[string]struct {
 }
 
 func TestSeededBugsAreFound(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	for name, c := range seededBugs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

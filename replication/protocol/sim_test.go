@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -26,7 +26,7 @@ func number(name string, otherwise uint64) uint64 {
 // TestAnyHistory plays many seeds: ROLLCALL_SIM_SEEDS is how many,
 // ROLLCALL_SIM_FIRST the first; ROLLCALL_SIM_SEED plays a single one.
 func TestAnyHistory(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	if seed := number("ROLLCALL_SIM_SEED", 0); seed != 0 {
 		report(t, seed, seededBug{})
 		return

@@ -15,6 +15,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/gateway/graph"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -22,13 +23,6 @@ import (
 
 // unknown stands for an activity of a newer release.
 const unknown presence.Activity = 200
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // restoreWithUnknownActivity stores a session with the unknown activity, backs the store up, and returns the directory
 // that it has restored from the backup.
@@ -43,14 +37,14 @@ func restoreWithUnknownActivity(t *testing.T, u presence.UserID) string {
 		}},
 	}
 	store, err := persistence.Open(persistence.Config{Dir: t.TempDir(), Ballast: -1, Fatal: func(err error) { t.Error(err) }})
-	must(t, err)
+	testkit.Must(t, err)
 	done := make(chan error, 1)
 	store.Commit(commit, func(err error) { done <- err })
-	must(t, <-done)
+	testkit.Must(t, <-done)
 	backup, err := os.Create(filepath.Join(t.TempDir(), "backup"))
-	must(t, err)
+	testkit.Must(t, err)
 	_, err = store.Backup(t.Context(), backup, persistence.BackupHead{Part: 1, Of: 1}, nil)
-	must(t, errors.Join(err, backup.Close(), store.Close()))
+	testkit.Must(t, errors.Join(err, backup.Close(), store.Close()))
 
 	dir := filepath.Join(t.TempDir(), "data")
 	report, err := persistence.Restore(t.Context(), persistence.RestoreConfig{
@@ -76,9 +70,9 @@ func TestNodeServesAnActivityOfANewerRelease(t *testing.T) {
 			}
 		}
 		c, err := client.Dial(t.Context(), client.Config{Server: n.URL, Token: client.StaticToken(token)})
-		must(t, err)
-		defer func() { must(t, c.Close()) }()
-		must(t, c.Watch(t.Context(), alice.MRI))
+		testkit.Must(t, err)
+		defer func() { testkit.Must(t, c.Close()) }()
+		testkit.Must(t, c.Watch(t.Context(), alice.MRI))
 		if p := <-c.Changes(); p.Availability != presence.Busy || p.Activity != presence.ActBusy {
 			t.Errorf("a watcher sees %s/%s, want Busy/Busy", p.Availability, p.Activity)
 		}
@@ -86,13 +80,13 @@ func TestNodeServesAnActivityOfANewerRelease(t *testing.T) {
 			t.Errorf("publishing the activity: got %v, want bad_state", err)
 		}
 		_, err = c.Publish(t.Context(), client.Note{Text: "stores the record again"})
-		must(t, err)
+		testkit.Must(t, err)
 	})
 
 	store, err := persistence.Open(persistence.Config{Dir: dir, Ballast: -1, Fatal: func(err error) { t.Error(err) }})
-	must(t, err)
+	testkit.Must(t, err)
 	stored, _, err := store.Copy(alice)
-	must(t, errors.Join(err, store.Close()))
+	testkit.Must(t, errors.Join(err, store.Close()))
 	var record presence.Record
 	for _, e := range stored.Elements {
 		record.Merge(e)
@@ -106,11 +100,11 @@ func TestNodeServesAnActivityOfANewerRelease(t *testing.T) {
 func get(t *testing.T, url, token string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	must(t, err)
+	testkit.Must(t, err)
 	req.Header.Set("Authorization", "Bearer "+token)
 	resp, err := http.DefaultClient.Do(req)
-	must(t, err)
+	testkit.Must(t, err)
 	body, err := io.ReadAll(resp.Body)
-	must(t, errors.Join(err, resp.Body.Close()))
+	testkit.Must(t, errors.Join(err, resp.Body.Close()))
 	return string(body)
 }

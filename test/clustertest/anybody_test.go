@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 	"rollcall/test/clustertest/calls"
 )
 
@@ -53,7 +53,7 @@ func possible(t *testing.T) []string {
 			all = append(all, fault)
 			return
 		}
-		t.Run(fault, func(t *testing.T) { skip.OutsideCI(t, "%s", lack) })
+		t.Run(fault, func(t *testing.T) { testkit.LeaveOut(t, "%s", lack) })
 	}
 	add(calls.Broken, traceable())
 	add(calls.Full, mountable(t.TempDir()))

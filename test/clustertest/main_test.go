@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -51,7 +51,7 @@ func TestCluster(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			if why := lacks.of(s); why != "" {
 				omitted = append(omitted, fmt.Sprintf("%s (%s)", s.name, why))
-				skip.OutsideCI(t, "%s", why)
+				testkit.LeaveOut(t, "%s", why)
 			}
 			progress("%s: %s", s.name, s.title)
 			f, failures := play(t, s, net)

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // TestClusterOrder looks for acknowledged writes that are undone. A seed is a new cluster and a few faults.
@@ -89,7 +89,7 @@ func wantedOrderSeeds() (seeds []uint64) {
 func feasiblePlan(t *testing.T, seed uint64) *orderPlan {
 	plan := newOrderPlan(seed)
 	if why := settable(); why != "" && len(plan.skews) > 0 {
-		t.Run(fmt.Sprintf("skew-of-seed=%d", seed), func(t *testing.T) { skip.OutsideCI(t, "%s", why) })
+		t.Run(fmt.Sprintf("skew-of-seed=%d", seed), func(t *testing.T) { testkit.LeaveOut(t, "%s", why) })
 		plan.skews = nil
 	}
 	program := built
@@ -121,7 +121,7 @@ type orderRun struct {
 
 func runOrderPlan(t *testing.T, plan *orderPlan, net *network) orderCounts {
 	if !net.bridged && (plan.has(cutFault) || plan.has(pausedJoinFault)) {
-		skip.OutsideCI(t, "no network namespaces: %s", net.why)
+		testkit.LeaveOut(t, "no network namespaces: %s", net.why)
 	}
 	c, err := newCluster(net, t.TempDir(), &script{stores: true, clock: len(plan.skews) > 0})
 	if err != nil {

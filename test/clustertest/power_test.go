@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // disk is a file system of its own, in a file.
@@ -115,7 +115,7 @@ func (p *scene) blackout() error {
 func TestDiskLosesUnsyncedData(t *testing.T) {
 	base := t.TempDir()
 	if why := mountable(base); why != "" {
-		skip.OutsideCI(t, "%s", why)
+		testkit.LeaveOut(t, "%s", why)
 	}
 	d, err := newDisk(filepath.Join(base, "power"), filepath.Join(base, "data"), 8)
 	if err != nil {

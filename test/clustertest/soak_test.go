@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -35,7 +35,7 @@ func TestSoak(t *testing.T) {
 	needs := &script{name: "soak", cable: true, disk: true, trace: true}
 	lacks := lacks{cable: net.why, disk: mountable(t.TempDir()), trace: traceable()}
 	if why := lacks.of(needs); why != "" {
-		skip.OutsideCI(t, "%s", why)
+		testkit.LeaveOut(t, "%s", why)
 	}
 	c, err := newCluster(net, t.TempDir(), needs)
 	if err != nil {

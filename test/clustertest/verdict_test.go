@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // healTime is for how long the truth is waited for after it was due, only to
@@ -76,7 +76,7 @@ func (p *scene) steady() error {
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()
 	off := falseOffline(p.record.sights, p.mayVanish)
-	if n := p.falseDeaths(); n > 0 && len(off) > 0 && !skip.InCI() {
+	if n := p.falseDeaths(); n > 0 && len(off) > 0 && !testkit.InCI() {
 		progress("%s: %d false deaths, by which %d pairs were shown as offline", p.script.name, n, len(off))
 		return nil
 	}

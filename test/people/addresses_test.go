@@ -12,6 +12,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -83,23 +84,23 @@ func TestGoSDKWatchesByAddress(t *testing.T) {
 	t.Parallel()
 	n, ctx := start(t, nil).fill(), t.Context()
 	c, err := client.New(n.config(token(3)))
-	must(t, err)
-	defer func() { must(t, c.Close()) }()
-	must(t, c.Watch(ctx, mri(2)))
-	must(t, c.Watch(ctx, "ADA@example.com", "countess@example.com", "bert@example.com"))
+	testkit.Must(t, err)
+	defer func() { testkit.Must(t, c.Close()) }()
+	testkit.Must(t, c.Watch(ctx, mri(2)))
+	testkit.Must(t, c.Watch(ctx, "ADA@example.com", "countess@example.com", "bert@example.com"))
 	n.has(n.post("/v1/publish", token(1), `{"source":"note","note":"hello"}`), "^200")
 	for _, spelling := range []string{"ADA@example.com", "countess@example.com", mri(1)} {
-		until(t, spelling+" has the note", func() bool {
+		testkit.Eventually(t, spelling+" has the note", func() bool {
 			p, _ := c.Presence(spelling)
 			return p.User == mri(1) && p.Note != nil && p.Note.Text == "hello"
 		})
 	}
-	until(t, "bert has a presence", func() bool { p, _ := c.Presence("bert@example.com"); return p.User == mri(2) })
+	testkit.Eventually(t, "bert has a presence", func() bool { p, _ := c.Presence("bert@example.com"); return p.User == mri(2) })
 
 	renamed := ada
 	renamed.Mail, renamed.Addresses = "king@example.com", nil
 	n.apply(home, directory.Change{People: []directory.Person{renamed}})
-	must(t, c.Unwatch(ctx, "ADA@example.com"))
+	testkit.Must(t, c.Unwatch(ctx, "ADA@example.com"))
 	if got := c.Watching(); !slices.Equal(got, []string{"bert@example.com"}) {
 		t.Errorf("watching %q", got)
 	}
@@ -127,10 +128,10 @@ func (l lines) await(texts ...string) {
 func (n *node) events(path, token string) lines {
 	n.t.Helper()
 	req, err := http.NewRequestWithContext(n.t.Context(), "GET", n.url+path, nil)
-	must(n.t, err)
+	testkit.Must(n.t, err)
 	req.Header.Set("Authorization", "Bearer "+token)
 	res, err := web.Do(req) //nolint:bodyclose // the goroutine closes it
-	must(n.t, err)
+	testkit.Must(n.t, err)
 	l := lines{n.t, make(chan string, 1000)}
 	go func() {
 		defer func() { _ = res.Body.Close() }()

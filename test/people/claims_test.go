@@ -9,6 +9,7 @@ import (
 
 	"rollcall/internal/claimsync"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
 )
 
 // settle returns when the node has dealt with all earlier sign-ins, which it stores in order.
@@ -40,7 +41,7 @@ func TestClaimsFillTheDirectoryOfEveryNode(t *testing.T) {
 	}
 
 	id, err := two.Front.Identify(t.Context(), token(1))
-	must(t, err)
+	testkit.Must(t, err)
 	two.Front.SignedIn(id, []byte(`{"name":"Ada Lovelace","given_name":"Ada"}`))
 	one.eventually("/v1/people/"+mri(1), reader, `"name":"Ada Lovelace","givenName":"Ada","mail":"ada@example.com"`)
 	one.get("/v1/me/blocks", token(1, full, claims{"iat": earlier + 2}))

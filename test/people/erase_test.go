@@ -21,6 +21,7 @@ import (
 	"rollcall/client"
 	"rollcall/gateway"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -61,7 +62,7 @@ func (c *erasureCluster) start(i int) {
 // agree waits until the nodes have the same users, feeds and directories.
 func (c *erasureCluster) agree(nodes ...*node) {
 	c.t.Helper()
-	until(c.t, "the nodes agree", func() bool {
+	testkit.Eventually(c.t, "the nodes agree", func() bool {
 		var all []string
 		for _, n := range nodes {
 			digests := n.get(n.admin+"/admin/v1/digests", "")
@@ -77,7 +78,7 @@ func (c *erasureCluster) agree(nodes ...*node) {
 // files returns the planted texts in a node's data directory. The store compresses nothing, but may hold a
 // GUID as 16 bytes.
 func (c *erasureCluster) files(i int) (found []string) {
-	must(c.t, filepath.WalkDir(c.dirs[i], func(path string, d fs.DirEntry, err error) error {
+	testkit.Must(c.t, filepath.WalkDir(c.dirs[i], func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) == ".vlog" && isSparse(path) {
 			return nil
 		}
@@ -150,7 +151,7 @@ func (n *node) plant() {
 			`"clientState":"zqxstate","expirationDateTime":%q}`, guid(2), receiver.URL, at(30*time.Minute))},
 	} {
 		var answer string
-		until(n.t, "the rate limit lets the request pass", func() bool {
+		testkit.Eventually(n.t, "the rate limit lets the request pass", func() bool {
 			answer, _ = n.send(r[0], r[1], me, r[2])
 			return !strings.HasPrefix(answer, "429")
 		})
@@ -165,17 +166,17 @@ func (n *node) plant() {
 func (n *node) connectDevice() {
 	ctx := n.t.Context()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", strings.TrimPrefix(n.url, "http://"))
-	must(n.t, err)
+	testkit.Must(n.t, err)
 	oneConnection := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }}
 	device, err := client.Dial(ctx, client.Config{
 		Server: n.url, Token: client.StaticToken(token(1)), Endpoint: "zqxdevice", Device: presence.Desktop, HTTP: &http.Client{Transport: oneConnection},
 	})
-	must(n.t, err)
+	testkit.Must(n.t, err)
 	defer func() { _ = device.Close() }() // the connection is gone by then
-	must(n.t, device.Watch(ctx, mri(779)))
+	testkit.Must(n.t, device.Watch(ctx, mri(779)))
 	_, err = device.Publish(ctx, client.Device{Availability: presence.Busy})
-	must(n.t, err)
-	must(n.t, conn.Close())
+	testkit.Must(n.t, err)
+	testkit.Must(n.t, conn.Close())
 	n.eventually(n.admin+"/admin/v1/connections", "", `"total":0`)
 }
 
@@ -224,8 +225,8 @@ func (n *node) forgets() {
 
 func TestErasedTextIsNowhere(t *testing.T) {
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	must(t, err)
-	t.Cleanup(func() { must(t, log.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, log.Close()) })
 	c := &erasureCluster{t: t, log: log, dirs: [3]string{t.TempDir(), t.TempDir(), t.TempDir()}}
 	for i := range c.nodes {
 		c.start(i)
@@ -237,14 +238,14 @@ func TestErasedTextIsNowhere(t *testing.T) {
 	one.has(one.post("/v1/publish", token(2), `{"source":"note","note":"a colleague"}`), "^200")
 	before := strings.Split(field(one.get("/v1/changes?after=start", erasureAdmin), "token"), ",")[1]
 	for i, n := range c.nodes {
-		until(t, "a node serves and stores every text", func() bool {
+		testkit.Eventually(t, "a node serves and stores every text", func() bool {
 			served := n.served()
 			onDisk := len(plantedTexts) - 1 // a connector's problems are kept in memory only
 			return len(c.files(i)) == onDisk && !slices.ContainsFunc(plantedTexts, func(s string) bool { return !strings.Contains(served, s) })
 		})
 	}
 
-	must(t, c.nodes[2].Close())
+	testkit.Must(t, c.nodes[2].Close())
 	c.agree(c.nodes[:2]...)
 	one.has(one.post(one.admin+"/admin/v1/erase?tenant="+home.String()+"&user="+mri(1), "", ""), `^200 .*"found":true`)
 	one.forgets()
@@ -266,7 +267,7 @@ func TestErasedTextIsNowhere(t *testing.T) {
 
 	one.has(one.get(one.admin+"/admin/v1/devices?tenant="+nameTenant.String()+"&user=zqxlogin", ""), "^200")
 	logged, err := os.ReadFile(log.Name())
-	must(t, err)
+	testkit.Must(t, err)
 	if found := plantedIn(string(logged)); len(found) > 0 || !strings.Contains(string(logged), "audit: devices") {
 		t.Errorf("the log has %v, or lacks the audit line", found)
 	}

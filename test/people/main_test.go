@@ -25,6 +25,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -102,11 +103,11 @@ func start(t *testing.T, adjust func(*gateway.Config)) *node {
 			mailIssuer: {Tenant: mailTenant.String(), UserClaim: "email"}, nameIssuer: {Tenant: nameTenant.String(), UserClaim: "sub"},
 		},
 	})
-	must(t, err)
+	testkit.Must(t, err)
 	public, err := gateway.Listen("127.0.0.1:0")
-	must(t, err)
+	testkit.Must(t, err)
 	admin, err := gateway.Listen("127.0.0.1:0")
-	must(t, err)
+	testkit.Must(t, err)
 	n := &node{t: t, url: "http://" + public.Addr().String(), admin: "http://" + admin.Addr().String()}
 	c := gateway.Config{
 		Server: gateway.ServerConfig{Public: public, Admin: admin}, Base: n.url, Verifier: verifier,
@@ -118,8 +119,8 @@ func start(t *testing.T, adjust func(*gateway.Config)) *node {
 		adjust(&c)
 	}
 	n.Node, err = gateway.Start(t.Context(), c)
-	must(t, err)
-	t.Cleanup(func() { must(t, n.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, n.Close()) })
 	n.eventually("/readyz", "", "^200")
 	return n
 }
@@ -129,7 +130,7 @@ func plainReceivers(t *testing.T) func(*gateway.Config) {
 	return func(c *gateway.Config) {
 		var err error
 		c.Issuer, err = devissuer.New(devissuer.Config{URL: c.Base + "/dev", Audience: "rollcall"})
-		must(t, err)
+		testkit.Must(t, err)
 	}
 }
 
@@ -146,38 +147,22 @@ func startPair(t *testing.T, adjust ...func(*gateway.Config)) (one, two *node) {
 	one = member()
 	m, _ := one.Membership()
 	two = member(m.Gossip)
-	until(t, "both nodes are members", func() bool { return len(one.Front.Actors.Table().Members) == 2 })
+	testkit.Eventually(t, "both nodes are members", func() bool { return len(one.Front.Actors.Table().Members) == 2 })
 	one.apply(home, directory.Change{})
 	return one, two
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("timed out waiting until " + what)
-		}
-	}
 }
 
 // apply turns a tenant's directory on and changes it.
 func (n *node) apply(t presence.TenantID, c directory.Change) {
 	n.t.Helper()
 	var err error
-	until(n.t, "the change is confirmed", func() bool { // nodes that have just met may not be connected yet
+	testkit.Eventually(n.t, "the change is confirmed", func() bool { // nodes that have just met may not be connected yet
 		if err = n.Front.Directory.SetEnabled(n.t.Context(), t, true); err == nil {
 			_, err = n.Front.Directory.Apply(n.t.Context(), t, c)
 		}
 		return !errors.Is(err, messages.ErrTimeout)
 	})
-	must(n.t, err)
+	testkit.Must(n.t, err)
 }
 
 var (
@@ -212,7 +197,7 @@ func (n *node) send(method, url, token, body string, header ...string) (string, 
 		url = n.url + url
 	}
 	req, err := http.NewRequestWithContext(n.t.Context(), method, strings.ReplaceAll(url, " ", "%20"), strings.NewReader(body))
-	must(n.t, err)
+	testkit.Must(n.t, err)
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -220,10 +205,10 @@ func (n *node) send(method, url, token, body string, header ...string) (string, 
 		req.Header.Set(header[i], header[i+1])
 	}
 	res, err := web.Do(req)
-	must(n.t, err)
+	testkit.Must(n.t, err)
 	defer func() { _ = res.Body.Close() }()
 	text, err := io.ReadAll(res.Body)
-	must(n.t, err)
+	testkit.Must(n.t, err)
 	return fmt.Sprintf("%d %s", res.StatusCode, text), res.Header
 }
 
@@ -248,7 +233,7 @@ func (n *node) has(answer, pattern string) {
 
 func (n *node) eventually(url, token, pattern string) {
 	n.t.Helper()
-	until(n.t, url+" matches "+pattern, func() bool { return regexp.MustCompile(pattern).MatchString(n.get(url, token)) })
+	testkit.Eventually(n.t, url+" matches "+pattern, func() bool { return regexp.MustCompile(pattern).MatchString(n.get(url, token)) })
 }
 
 // field returns all values of a text field in an answer, joined by commas.

@@ -10,6 +10,7 @@ import (
 	"rollcall/client"
 	"rollcall/internal/apikey"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
 )
 
 func TestListsSearchAndPages(t *testing.T) {
@@ -42,7 +43,7 @@ func TestWhoMayReadTheDirectory(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil).fill()
 	_, wall, err := n.Front.Actors.Keys().Create(t.Context(), apikey.Spec{Tenant: home, Name: "wall", Scopes: []string{"Directory.Read.All"}})
-	must(t, err)
+	testkit.Must(t, err)
 	lamp := field(n.post("/v1/me/keys", token(2), `{"name":"lamp"}`), "secret")
 	narrow := token(2, claims{"scp": "Presence.Read Presence.ReadWrite"})
 	for caller, status := range map[string]string{
@@ -131,7 +132,7 @@ func TestColleaguesDoNotCountAgainstTheEnumerationGuard(t *testing.T) {
 	policy := n.Front.Actors.Policy(home)
 	policy.Quotas.TargetsHour = 1
 	_, err := n.Front.Actors.SetPolicy(t.Context(), policy)
-	must(t, err)
+	testkit.Must(t, err)
 	n.has(n.get("/v1/presence?user="+mri(100), me), "^200")
 	n.has(n.get("/v1/presence?user="+mri(1)+","+mri(2)+",cleo@example.com", me), "^200")
 	for _, stranger := range []string{mri(101), mri(4), spy.User.String(), other.String() + "/" + mri(1)} {
@@ -147,7 +148,7 @@ func TestGoSDKReadsTheDirectory(t *testing.T) {
 	t.Parallel()
 	n, ctx := start(t, nil).fill(), t.Context()
 	api, err := client.NewAPI(n.config(token(2)))
-	must(t, err)
+	testkit.Must(t, err)
 	me, err1 := api.Me(ctx)
 	first, err2 := api.People(ctx, client.Search{Text: "example", Limit: 2})
 	second, err3 := api.People(ctx, client.Search{Text: "example", Cursor: first.Next})
@@ -156,7 +157,7 @@ func TestGoSDKReadsTheDirectory(t *testing.T) {
 	found, err6 := api.Groups(ctx, client.Search{Text: "sal"})
 	group, err7 := api.Group(ctx, sales)
 	members, err8 := api.Members(ctx, sales, client.Search{Text: "bert"})
-	must(t, errors.Join(err1, err2, err3, err4, err5, err6, err7, err8))
+	testkit.Must(t, errors.Join(err1, err2, err3, err4, err5, err6, err7, err8))
 	got := fmt.Sprintln(me.Person.Mail, me.Groups[0].Name, first.Total, len(first.Items), second.Items[0].Mail, person.User, groups[0].ID,
 		string(photo) == png, found.Total, group.Members, members.Total)
 	if want := fmt.Sprintln("bert@example.com Sales 3 2 cleo@example.com", mri(3), sales, "true 1 2 1"); got != want {

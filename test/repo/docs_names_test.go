@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // aboutCode are the pages whose names with a slash are all those of files and folders; elsewhere most are routes.
@@ -24,7 +24,7 @@ var (
 
 // TestNamesInDocs: a file, a folder or a symbol of the code that a page names in backticks is there.
 func TestNamesInDocs(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	root := repository
 	files, err := scan(root)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 var (
@@ -27,7 +27,7 @@ var named = []string{".go", ".ts", ".js", ".md", ".yml", ".proto", ""}
 
 // TestLinks: what a page links to is there, and so is each page that a file of the project names.
 func TestLinks(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	broken, pages := deadLinks(t, repository)
 	if pages < 10 {
 		t.Fatalf("%d pages found: the links were not checked", pages)

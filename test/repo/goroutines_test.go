@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // A panic ends the process, unless the function that a goroutine begins with defers one
@@ -46,7 +46,7 @@ type start struct {
 }
 
 func TestGoroutinesOutliveAPanic(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	files, err := scan(repository)
 	if err != nil {
 		t.Fatal(err)

@@ -4,14 +4,14 @@ import (
 	"go/ast"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // maxPackageFiles limits the hand-written source files of a package. Tests do not count.
 const maxPackageFiles = 25
 
 func TestPackagesAreSmallAndDocumented(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	files, err := scan(repository)
 	if err != nil {
 		t.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // privateParsers are the functions that internal/parse is built on. Each accepts only some of the
@@ -19,7 +19,7 @@ var privateParsers = []string{
 var storedValueReaders = []string{"gateway/explain/timeline.go"}
 
 func TestRoutesAndFlagsShareTheirParsers(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	files, err := scan(repository)
 	if err != nil {
 		t.Fatal(err)

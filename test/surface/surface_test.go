@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"rollcall/gateway"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/load/scenario"
 )
 
@@ -22,7 +22,7 @@ var writeSurface = flag.String("surface", "", "file to which the names that user
 // those of each release: metrics, routes, fields of administration, fields of scenarios. New ones
 // may come. Flags are compared in cmd/node and cmd/loadtest, the Go SDK in client.
 func TestReleasesKeepTheirNames(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	names := slices.Concat(nodeNames(t), adminFields(), scenarioNames("", ""))
 	for _, metric := range scenario.Metrics() {
 		names = append(names, "scenario metric "+metric)

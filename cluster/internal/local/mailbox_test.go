@@ -9,6 +9,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 )
 
@@ -80,11 +81,11 @@ func TestPanicDropsOnlyTheActivationsOwnMessages(t *testing.T) {
 	}
 	m.PostOwn(ownOf{1})
 	close(c.goOn)
-	eventually(t, "the message from outside is handled", func() bool { return l.count() >= 1 })
+	testkit.Eventually(t, "the message from outside is handled", func() bool { return l.count() >= 1 })
 	if err := n.tell(a, "last"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the last one too", func() bool {
+	testkit.Eventually(t, "the last one too", func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.handled[len(l.handled)-1] == "last"
@@ -119,7 +120,7 @@ func TestPanicKeepsTheOrderOfEachSender(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	eventually(t, "every message is handled", func() bool { return l.count() == each*senders })
+	testkit.Eventually(t, "every message is handled", func() bool { return l.count() == each*senders })
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := [senders]int{}
@@ -144,11 +145,11 @@ func TestPanicWhileStartingOrStoppingEndsOnlyThatActor(t *testing.T) {
 	if err := n.tell(User(userN(1)), "x"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the panic is counted", func() bool { return counter(n.config.Metrics.Panics) == 1 })
+	testkit.Eventually(t, "the panic is counted", func() bool { return counter(n.config.Metrics.Panics) == 1 })
 	if err := n.tell(User(userN(1)), "x"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the next activation starts", func() bool { return l.count() == 1 })
+	testkit.Eventually(t, "the next activation starts", func() bool { return l.count() == 1 })
 	m, err := n.SpawnPlain(func(*Mailbox) actor.Actor {
 		return actor.ReceiveFunc(func(ctx actor.Context) {
 			if _, ok := ctx.Message().(*actor.Stopping); ok {
@@ -160,11 +161,11 @@ func TestPanicWhileStartingOrStoppingEndsOnlyThatActor(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.Stop()
-	eventually(t, "both are counted", func() bool { return counter(n.config.Metrics.Panics) == 2 })
+	testkit.Eventually(t, "both are counted", func() bool { return counter(n.config.Metrics.Panics) == 2 })
 	if err := n.tell(User(userN(1)), "y"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the node goes on", func() bool { return l.count() == 2 })
+	testkit.Eventually(t, "the node goes on", func() bool { return l.count() == 2 })
 }
 
 // A policy change must reach an actor even if its mailbox is full.
@@ -175,7 +176,7 @@ func TestEachReachesAFullMailbox(t *testing.T) {
 	if err := n.tell(a, "first"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it runs", func() bool { return l.count() == 1 })
+	testkit.Eventually(t, "it runs", func() bool { return l.count() == 1 })
 	l.mu.Lock() // the actor's next message waits for this
 	full := false
 	for range 3 * maxQueued {
@@ -189,7 +190,7 @@ func TestEachReachesAFullMailbox(t *testing.T) {
 	}
 	n.Each(UserKind, func(m *Mailbox) { m.PostOwn("policy") })
 	l.mu.Unlock()
-	eventually(t, "it is handled", func() bool {
+	testkit.Eventually(t, "it is handled", func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		return l.handled[len(l.handled)-1] == "policy"

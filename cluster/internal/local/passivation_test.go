@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/internal/testkit"
 )
 
 // passer is an actor that tries to passivate after every tenth message.
@@ -70,7 +72,7 @@ func TestPassivationLosesNothing(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	eventually(t, "every message is handled", func() bool { return handled.Load() == int64(senders*each) })
+	testkit.Eventually(t, "every message is handled", func() bool { return handled.Load() == int64(senders*each) })
 	if doubled.Load() != 0 {
 		t.Errorf("%d times two activations were alive or an order was broken", doubled.Load())
 	}
@@ -102,7 +104,7 @@ func TestSweepFindsIdleActors(t *testing.T) {
 	if err := n.tell(a, "hello"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the mailbox is empty", func() bool { return n.dir.slot(a.Shard()).list()[0].UserMessageCount() == 0 })
+	testkit.Eventually(t, "the mailbox is empty", func() bool { return n.dir.slot(a.Shard()).list()[0].UserMessageCount() == 0 })
 	sweep := func() {
 		for _, m := range n.dir.slot(a.Shard()).list() {
 			m.sweep()
@@ -113,5 +115,5 @@ func TestSweepFindsIdleActors(t *testing.T) {
 		t.Fatal("an actor that was just used was asked to passivate")
 	}
 	sweep()
-	eventually(t, "the idle actor has passivated", func() bool { return n.Count() == 0 })
+	testkit.Eventually(t, "the idle actor has passivated", func() bool { return n.Count() == 0 })
 }

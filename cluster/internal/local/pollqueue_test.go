@@ -9,6 +9,8 @@ import (
 	"runtime/pprof"
 	"sync/atomic"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 func readsFromPipe(r *os.File, read *atomic.Bool) {
@@ -29,7 +31,7 @@ func TestLongWorkLetsInputGoFirst(t *testing.T) {
 	for range 5 {
 		var read atomic.Bool
 		go readsFromPipe(r, &read)
-		eventually(t, "the reader waits for the poller", func() bool { return waitsForInput("readsFromPipe") })
+		testkit.Eventually(t, "the reader waits for the poller", func() bool { return waitsForInput("readsFromPipe") })
 		pieces := make(chan int)
 		var piece func(int)
 		piece = func(number int) {

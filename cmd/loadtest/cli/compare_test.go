@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/report"
 )
 
@@ -15,7 +16,7 @@ func TestCompareTellsNoiseFromChange(t *testing.T) {
 		dir := t.TempDir()
 		for i, v := range ms {
 			o := report.Outcome{Format: report.Format, Values: map[string]float64{"lost": 0, "acked.p99": v * 1e6}}
-			must(t, writeFile(fmt.Sprintf("%s/%d.json", dir, i), o.WriteJSON))
+			testkit.Must(t, writeFile(fmt.Sprintf("%s/%d.json", dir, i), o.WriteJSON))
 		}
 		return dir
 	}

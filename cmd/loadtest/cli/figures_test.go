@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
 )
 
 // A minimal run of a node and the floor server ends up as a table in the document.
 func TestFiguresAreWritten(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "page.md")
 	const before, after = "# Page\n\n<!-- figures:begin (make figures writes this part) -->\nold\n", "<!-- figures:end -->\n\nMore.\n"
@@ -69,7 +69,7 @@ func TestEveryFigureIsMeasured(t *testing.T) {
 
 // A node that loses its disk recovers all its data from the others.
 func TestWipedNodeIsFilled(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "out")
 	out, err := loadtest(t, "run", scenarioFile(t, `

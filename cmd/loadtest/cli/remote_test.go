@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/identity"
 	"rollcall/load/report"
 	"rollcall/load/run"
@@ -33,25 +34,18 @@ func stand(t *testing.T) standing {
 	t.Helper()
 	keyFile := filepath.Join(t.TempDir(), "key")
 	key, err := identity.LoadKey(keyFile, true)
-	must(t, err)
+	testkit.Must(t, err)
 	keys, err := identity.ServeKey("127.0.0.1:0", key)
-	must(t, err)
-	t.Cleanup(func() { must(t, keys.Close()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, keys.Close()) })
 	f, err := target.Start(t.Context(), target.Config{
 		Command: []string{os.Args[0]}, Dir: t.TempDir(), Issuer: keys.URL, Audience: "api://theirs", Sockets: 1000, NoFsync: true,
 	})
-	must(t, err)
-	t.Cleanup(func() { must(t, f.Stop()) })
+	testkit.Must(t, err)
+	t.Cleanup(func() { testkit.Must(t, f.Stop()) })
 	issuer := identity.NewIssuer(keys.URL, key, identity.Needs{Seed: 9, Tenant: make([]int32, 20)})
 	issuer.Audience = "api://theirs"
 	return standing{f.Nodes[0], issuer, []string{"--issuer", keys.URL, "--issuer-key", keyFile, "--audience", issuer.Audience}}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (s standing) args(command, file string, more ...string) []string {
@@ -63,9 +57,9 @@ func (s standing) awaitStore(t *testing.T, want string) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(300 * time.Millisecond) {
 		res, err := http.Get(s.Admin + "/admin/v1/check")
-		must(t, err)
+		testkit.Must(t, err)
 		text, err := io.ReadAll(res.Body)
-		must(t, errors.Join(err, res.Body.Close()))
+		testkit.Must(t, errors.Join(err, res.Body.Close()))
 		if strings.Contains(strings.Join(strings.Fields(string(text)), ""), want) {
 			return
 		}
@@ -80,9 +74,9 @@ func loading(t *testing.T, args ...string) (c *exec.Cmd, rest func() string) {
 	t.Helper()
 	c = exec.CommandContext(t.Context(), os.Args[0], args...)
 	pipe, err := c.StdoutPipe()
-	must(t, err)
+	testkit.Must(t, err)
 	c.Stderr = c.Stdout
-	must(t, c.Start())
+	testkit.Must(t, c.Start())
 	lines := bufio.NewReader(pipe)
 	for all := ""; !strings.Contains(all, "\nload "); {
 		line, err := lines.ReadString('\n')
@@ -120,7 +114,7 @@ func TestRunAndCleanUpOnARunningNode(t *testing.T) {
 	var tokens string
 	for u := range int32(20) {
 		token, err := n.issuer.Token(t.Context(), u)
-		must(t, err)
+		testkit.Must(t, err)
 		tokens += token + "\r\n"
 	}
 	out, err := loadtest(t, "run", file, "--target", n.URL, "--token-file", scenarioFile(t, tokens), "--report=")
@@ -130,16 +124,16 @@ func TestRunAndCleanUpOnARunningNode(t *testing.T) {
 	n.awaitStore(t, `"lists":0,`)
 
 	killed, rest := loading(t, n.args("run", file, "--report=", "--duration", "5m")...)
-	must(t, killed.Process.Kill())
+	testkit.Must(t, killed.Process.Kill())
 	rest()
 	n.awaitStore(t, `"lists":20,`)
 	_, err = loadtest(t, n.args("clean", file)...)
-	must(t, err)
+	testkit.Must(t, err)
 	n.awaitStore(t, `"lists":0,`)
 
 	n.awaitStore(t, `"users":40,`) // half of them those of the file
 	_, err = loadtest(t, n.args("clean", file, "--erase", "--admin", n.Admin)...)
-	must(t, err)
+	testkit.Must(t, err)
 	n.awaitStore(t, `"users":20,`)
 }
 
@@ -170,14 +164,14 @@ func TestTwoPartsMergeIntoOneReport(t *testing.T) {
 		}
 		parts.Wait()
 		if err := errors.Join(errs[:]...); err == nil || !strings.Contains(err.Error(), "--start-at") {
-			must(t, err)
+			testkit.Must(t, err)
 			break
 		}
 	}
 	out, err := loadtest(t, "merge", dir, "--report", dir+"/all")
-	must(t, err)
+	testkit.Must(t, err)
 	o, err := report.Read(dir + "/all.json")
-	must(t, err)
+	testkit.Must(t, err)
 	if timed := float64(o.Latencies["received"].Count); o.Values["connected"] != 20 || timed == 0 || o.Values["delivered"] <= timed {
 		t.Errorf("%g deliveries were timed, and those between the parts are to come on top:\n%s", timed, out)
 	}
@@ -187,7 +181,7 @@ func TestTwoPartsMergeIntoOneReport(t *testing.T) {
 func slowProxy(t *testing.T, url string, delay time.Duration) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	testkit.Must(t, err)
 	var copying sync.WaitGroup
 	t.Cleanup(func() { _ = l.Close(); copying.Wait() })
 	pass := func(to, from net.Conn, delay time.Duration) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"rollcall/internal/agent/desktoptest"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 var awkward = []string{`two words`, `"double" 'single'`, `back\slash\n`, "$HOME `id` $(id)", `100%u %%`, `a;b&c|<d>#*~`, `Jürgen`}
@@ -18,7 +18,7 @@ var awkward = []string{`two words`, `"double" 'single'`, `back\slash\n`, "$HOME 
 // TestGLibStartsTheEntry lets GLib, with which GNOME and Xfce start such entries, start one.
 func TestGLibStartsTheEntry(t *testing.T) {
 	if _, err := exec.LookPath("gio"); err != nil {
-		skip.OutsideCI(t, "gio is not installed: tools/need gio=libglib2.0-bin")
+		testkit.LeaveOut(t, "gio is not installed: tools/need gio=libglib2.0-bin")
 	}
 	home := desktoptest.Isolate(t)
 	for _, name := range []string{`my "own" $program's \name`, `100% mine`} {

@@ -17,7 +17,7 @@ import (
 	"github.com/jezek/xgb/xtest"
 
 	"rollcall/internal/pause"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // Until waits until the condition holds, and fails the test after a minute.
@@ -30,24 +30,17 @@ func Until(t testing.TB, what string, condition func() bool) {
 	}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Isolate gives the test an environment without any desktop, and a home folder of its own. It returns that folder.
 func Isolate(t testing.TB) string {
 	home, err := os.MkdirTemp("", "desktop") // the path of a socket must be shorter than that of t.TempDir may be
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(home) })
 	for _, name := range []string{"HOME", "XDG_RUNTIME_DIR", "XDG_CONFIG_HOME", "XDG_STATE_HOME"} {
 		t.Setenv(name, home)
 	}
 	for _, name := range []string{"DISPLAY", "XAUTHORITY", "WAYLAND_DISPLAY", "XDG_SESSION_TYPE", "XDG_SESSION_ID", "PULSE_SERVER", "PULSE_COOKIE"} {
 		t.Setenv(name, "") // restores the variable after the test
-		must(t, os.Unsetenv(name))
+		testkit.Must(t, os.Unsetenv(name))
 	}
 	t.Setenv("DBUS_SYSTEM_BUS_ADDRESS", "unix:path="+home+"/bus")
 	t.Setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path="+home+"/bus")
@@ -58,13 +51,13 @@ func Isolate(t testing.TB) string {
 func start(t testing.TB, debianPackage, program string, args ...string) (out *bufio.Reader, stop func()) {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
-		skip.OutsideCI(t, "%s is not installed: tools/need %s=%s", program, program, debianPackage)
+		testkit.LeaveOut(t, "%s is not installed: tools/need %s=%s", program, program, debianPackage)
 	}
 	cmd := exec.Command(program, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	pipe, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
+	testkit.Must(t, err)
+	testkit.Must(t, cmd.Start())
 	stop = sync.OnceFunc(func() { _, _ = cmd.Process.Signal(syscall.SIGTERM), cmd.Wait() })
 	t.Cleanup(stop)
 	return bufio.NewReader(pipe), stop
@@ -73,11 +66,11 @@ func start(t testing.TB, debianPackage, program string, args ...string) (out *bu
 // StartBus runs the D-Bus daemon that serves as both the system bus and the session bus. Call Isolate first.
 func StartBus(t testing.TB) (stop func()) {
 	config := filepath.Join(t.TempDir(), "bus.conf")
-	must(t, os.WriteFile(config, []byte(`<busconfig><listen>`+os.Getenv("DBUS_SESSION_BUS_ADDRESS")+`</listen><auth>EXTERNAL</auth>
+	testkit.Must(t, os.WriteFile(config, []byte(`<busconfig><listen>`+os.Getenv("DBUS_SESSION_BUS_ADDRESS")+`</listen><auth>EXTERNAL</auth>
 <policy context="default"><allow send_destination="*"/><allow receive_sender="*"/><allow own="*"/></policy></busconfig>`), 0o600))
 	out, stop := start(t, "dbus-daemon", "dbus-daemon", "--config-file="+config, "--nofork", "--print-address")
 	_, err := out.ReadString('\n')
-	must(t, err)
+	testkit.Must(t, err)
 	return stop
 }
 
@@ -92,19 +85,19 @@ type Display struct {
 func StartDisplay(t testing.TB) *Display {
 	out, stop := start(t, "xvfb", "Xvfb", "-displayfd", "1", "-screen", "0", "64x64x8", "-nolisten", "tcp", "-noreset", "-extension", "GLX")
 	number, err := out.ReadString('\n')
-	must(t, err)
+	testkit.Must(t, err)
 	t.Setenv("DISPLAY", ":"+strings.TrimSpace(number))
 	conn, err := xgb.NewConn()
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(conn.Close)
-	must(t, xtest.Init(conn))
+	testkit.Must(t, xtest.Init(conn))
 	return &Display{t, conn, stop}
 }
 
 // MovePointer is input by the person.
 func (d *Display) MovePointer() {
 	const relative = 1
-	must(d.t, xtest.FakeInputChecked(d.conn, xproto.MotionNotify, relative, 0, 0, 1, 1, 0).Check())
+	testkit.Must(d.t, xtest.FakeInputChecked(d.conn, xproto.MotionNotify, relative, 0, 0, 1, 1, 0).Check())
 }
 
 // StartSound runs PulseAudio with the sources "microphone" and "speaker.monitor". Call Isolate first.
@@ -125,6 +118,6 @@ func Record(t testing.TB, source string) (stop func()) {
 	out, stop := start(t, "pulseaudio-utils", "parec", "--device", source, "--client-name", "Secret Dialer", "--stream-name", "Secret Meeting",
 		"--server", "unix:"+soundSocket(), "--format", "u8", "--rate", "1000", "--channels", "1", "--latency-msec", "50")
 	_, err := out.ReadByte()
-	must(t, err)
+	testkit.Must(t, err)
 	return stop
 }

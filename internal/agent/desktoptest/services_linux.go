@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"rollcall/internal/testkit"
 )
 
 // service is a program on the private bus.
@@ -21,18 +23,18 @@ type service struct {
 
 func (s *service) connect(t testing.TB) {
 	conn, err := dbus.Connect(os.Getenv("DBUS_SESSION_BUS_ADDRESS"))
-	must(t, err)
+	testkit.Must(t, err)
 	s.t, s.conn = t, conn
 	t.Cleanup(s.Stop)
 }
 
 func (s *service) export(path dbus.ObjectPath, iface string, methods map[string]any) {
-	must(s.t, s.conn.ExportMethodTable(methods, path, iface))
+	testkit.Must(s.t, s.conn.ExportMethodTable(methods, path, iface))
 }
 
 func (s *service) own(name string) {
 	_, err := s.conn.RequestName(name, dbus.NameFlagDoNotQueue)
-	must(s.t, err)
+	testkit.Must(s.t, err)
 }
 
 // Stop takes the service off the bus.
@@ -93,7 +95,7 @@ func (l *Logind) Inhibited() bool {
 		_ = w.Close() // it may be closed already
 	}
 	for _, r := range l.inhibitors {
-		must(l.t, r.SetReadDeadline(time.Now().Add(20*time.Millisecond)))
+		testkit.Must(l.t, r.SetReadDeadline(time.Now().Add(20*time.Millisecond)))
 		if _, err := r.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
 			return true
 		}
@@ -106,23 +108,23 @@ func (l *Logind) Set(property string, value any) {
 	l.mu.Lock()
 	l.properties[property] = value
 	l.mu.Unlock()
-	must(l.t, l.conn.Emit(sessionPath, "org.freedesktop.DBus.Properties.PropertiesChanged",
+	testkit.Must(l.t, l.conn.Emit(sessionPath, "org.freedesktop.DBus.Properties.PropertiesChanged",
 		"org.freedesktop.login1.Session", map[string]dbus.Variant{property: dbus.MakeVariant(value)}, []string{}))
 }
 
 // Request sends the session's signal Lock or Unlock, as loginctl does.
 func (l *Logind) Request(signal string) {
-	must(l.t, l.conn.Emit(sessionPath, "org.freedesktop.login1.Session."+signal))
+	testkit.Must(l.t, l.conn.Emit(sessionPath, "org.freedesktop.login1.Session."+signal))
 }
 
 // RemoveSession announces that the session with the given object path has ended. The person's own ends in "_37".
 func (l *Logind) RemoveSession(path dbus.ObjectPath) {
-	must(l.t, l.conn.Emit(loginPath, "org.freedesktop.login1.Manager.SessionRemoved", "7", path))
+	testkit.Must(l.t, l.conn.Emit(loginPath, "org.freedesktop.login1.Manager.SessionRemoved", "7", path))
 }
 
 // PrepareForSleep announces sleep, or with false waking.
 func (l *Logind) PrepareForSleep(sleeping bool) {
-	must(l.t, l.conn.Emit(loginPath, "org.freedesktop.login1.Manager.PrepareForSleep", sleeping))
+	testkit.Must(l.t, l.conn.Emit(loginPath, "org.freedesktop.login1.Manager.PrepareForSleep", sleeping))
 }
 
 // Shell stands in for a desktop's screen saver and notifications, and for GNOME's IdleMonitor.
@@ -199,5 +201,5 @@ func (s *Shell) SetLocked(locked bool) {
 	s.mu.Lock()
 	s.active = locked
 	s.mu.Unlock()
-	must(s.t, s.conn.Emit(s.path(), s.screenSaver+".ActiveChanged", locked))
+	testkit.Must(s.t, s.conn.Emit(s.path(), s.screenSaver+".ActiveChanged", locked))
 }

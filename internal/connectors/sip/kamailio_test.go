@@ -28,26 +28,11 @@ import (
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/sip/siptest"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func until(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(90 * time.Second); !holds(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("timed out waiting until " + what)
-		}
-	}
-}
 
 // record collects text from several goroutines.
 type record struct {
@@ -83,7 +68,7 @@ type office struct {
 func newOffice(t testing.TB) *office {
 	o := &office{t: t, pbx: siptest.Start(t), node: gatewaytest.Start(t, gatewaytest.Options{}), seen: map[string][]presence.Activity{}}
 	target, err := url.Parse(o.node.URL)
-	must(t, err)
+	testkit.Must(t, err)
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		dump, _ := httputil.DumpRequest(r, true)
@@ -92,13 +77,13 @@ func newOffice(t testing.TB) *office {
 	}))
 	t.Cleanup(proxy.Close)
 	o.api, err = client.NewAPI(client.Config{Server: proxy.URL, Token: client.StaticToken(o.node.App(t))})
-	must(t, err)
+	testkit.Must(t, err)
 	o.watcher, err = client.Dial(t.Context(), client.Config{Server: o.node.URL, Token: client.StaticToken(o.node.User(t, "alice")), OnChange: func(p client.Presence) {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		o.seen[p.User] = slices.Compact(append(o.seen[p.User], p.Activity))
 	}})
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = o.watcher.Close() })
 	return o
 }
@@ -111,8 +96,8 @@ func person(n int, phone string) client.Person {
 func (o *office) arrive(people ...client.Person) {
 	for _, p := range people {
 		_, err := o.api.Publish(o.t.Context(), client.For{User: p.User, Source: client.App{Key: "desk", Availability: presence.Available}})
-		must(o.t, err)
-		must(o.t, o.watcher.Watch(o.t.Context(), p.User))
+		testkit.Must(o.t, err)
+		testkit.Must(o.t, o.watcher.Watch(o.t.Context(), p.User))
 		o.sees(p, presence.ActAvailable)
 	}
 }
@@ -125,7 +110,7 @@ func (o *office) history(p client.Person) []presence.Activity {
 
 func (o *office) sees(p client.Person, want presence.Activity) {
 	o.t.Helper()
-	until(o.t, fmt.Sprintf("the watcher sees %s as %s", p.Phone, want), func() bool {
+	testkit.Eventually(o.t, fmt.Sprintf("the watcher sees %s as %s", p.Phone, want), func() bool {
 		seen := o.history(p)
 		return len(seen) > 0 && seen[len(seen)-1] == want
 	})
@@ -145,7 +130,7 @@ func (o *office) start(adjust func(*Connector), people ...client.Person) *proces
 	c.Server, c.User, c.PasswordFile = o.pbx.Addr, siptest.User, connectors.SecretFile(o.pbx.PasswordFile)
 	c.Prefixes = []string{"+49 30 123456"}
 	adjust(c)
-	must(o.t, c.Check())
+	testkit.Must(o.t, c.Check())
 	p := &process{t: o.t, registry: prometheus.NewRegistry(), people: make(chan []client.Person, 1)}
 	p.Env = connectors.NewEnv("phones", o.api, slog.New(slog.NewTextHandler(&o.output, &slog.HandlerOptions{Level: slog.LevelDebug})), p.registry)
 	p.People = func(context.Context, string) <-chan []client.Person { return p.people }
@@ -156,7 +141,7 @@ func (o *office) start(adjust func(*Connector), people ...client.Person) *proces
 	p.stop = sync.OnceFunc(func() {
 		cancel()
 		close(p.people)
-		must(o.t, <-done)
+		testkit.Must(o.t, <-done)
 	})
 	o.t.Cleanup(p.stop)
 	return p
@@ -165,7 +150,7 @@ func (o *office) start(adjust func(*Connector), people ...client.Person) *proces
 // metric returns the value of one of the connector's metrics. The label is "" for a metric without labels.
 func (p *process) metric(name, label string) int {
 	families, err := p.registry.Gather()
-	must(p.t, err)
+	testkit.Must(p.t, err)
 	for _, f := range families {
 		for _, m := range f.Metric {
 			if f.GetName() == "rollcall_connector_sip_"+name && (label == "" || m.Label[0].GetValue() == label) {
@@ -178,7 +163,7 @@ func (p *process) metric(name, label string) int {
 
 func (p *process) holds(subscriptions int) {
 	p.t.Helper()
-	until(p.t, fmt.Sprint(subscriptions, " subscriptions are active"), func() bool { return p.metric("subscriptions", "") == subscriptions })
+	testkit.Eventually(p.t, fmt.Sprint(subscriptions, " subscriptions are active"), func() bool { return p.metric("subscriptions", "") == subscriptions })
 }
 
 func (p *process) problem(of client.Person) string {
@@ -206,34 +191,34 @@ func TestCallsThroughKamailio(t *testing.T) {
 	udp.holds(2)
 	tcp.holds(2)
 	for p, want := range map[client.Person]string{mobile: "is not an extension", unknown: "does not know this extension (404)", desk1: "several people"} {
-		until(t, "the status says "+want, func() bool { return strings.Contains(udp.problem(p), want) })
+		testkit.Eventually(t, "the status says "+want, func() bool { return strings.Contains(udp.problem(p), want) })
 	}
 
 	notified := udp.metric("notifications_total", "accepted")
 	o.pbx.Call("202") // nobody answers
-	until(t, "the ringing is reported", func() bool { return udp.metric("notifications_total", "accepted") > notified })
+	testkit.Eventually(t, "the ringing is reported", func() bool { return udp.metric("notifications_total", "accepted") > notified })
 	call := o.pbx.Call("201")
 	call.Answer()
 	o.sees(ann, presence.ActInACall)
-	until(t, "both connectors have published", func() bool {
+	testkit.Eventually(t, "both connectors have published", func() bool {
 		return udp.metric("publishes_total", "ok") > 0 && tcp.metric("publishes_total", "ok") > 0
 	})
 
 	// A connector that is restarted during a call leaves it in place, and ends it at the hang-up.
 	tcp.stop()
 	tcp = o.start(overTCP, ann, cleo)
-	until(t, "the new process knows the call", func() bool { return tcp.metric("publishes_total", "ok") > 0 })
+	testkit.Eventually(t, "the new process knows the call", func() bool { return tcp.metric("publishes_total", "ok") > 0 })
 	tcp.holds(2)
 	call.HangUp()
 	o.sees(ann, presence.ActAvailable)
 
 	o.pbx.Stop()
-	until(t, "the outage is reported", func() bool { return strings.Contains(tcp.Status.Snapshot().Failure, "the telephone system") })
+	testkit.Eventually(t, "the outage is reported", func() bool { return strings.Contains(tcp.Status.Snapshot().Failure, "the telephone system") })
 	o.pbx.Restart()
-	until(t, "the restart is noticed over UDP", func() bool { return udp.metric("reconnects_total", "") > 0 })
+	testkit.Eventually(t, "the restart is noticed over UDP", func() bool { return udp.metric("reconnects_total", "") > 0 })
 	udp.holds(2)
 	tcp.holds(2)
-	until(t, "the outage is over", func() bool { return tcp.Status.Snapshot().Failure == "" })
+	testkit.Eventually(t, "the outage is over", func() bool { return tcp.Status.Snapshot().Failure == "" })
 	for extension, p := range map[string]client.Person{"202": ben, "203": cleo} {
 		o.pbx.Call(extension).Answer()
 		o.sees(p, presence.ActInACall)
@@ -256,7 +241,7 @@ func TestCallsThroughKamailio(t *testing.T) {
 	}
 	for _, p := range []*process{udp, tcp} {
 		families, _ := p.registry.Gather()
-		must(t, json.NewEncoder(&o.output).Encode([]any{p.Status.Snapshot(), families}))
+		testkit.Must(t, json.NewEncoder(&o.output).Encode([]any{p.Status.Snapshot(), families}))
 	}
 	if text := o.output.String(); !strings.Contains(text, `"source":"call"`) || strings.Contains(text, siptest.Party) || strings.Contains(text, siptest.Password) {
 		t.Errorf("the requests, logs, metrics and status must have calls, but neither the other party nor the password:\n%s", text)
@@ -265,9 +250,9 @@ func TestCallsThroughKamailio(t *testing.T) {
 
 func TestKamailioRefusesAWrongPassword(t *testing.T) {
 	o := newOffice(t)
-	must(t, os.WriteFile(o.pbx.PasswordFile, []byte("wrong"), 0o600))
+	testkit.Must(t, os.WriteFile(o.pbx.PasswordFile, []byte("wrong"), 0o600))
 	p := o.start(overUDP, staff(100)...)
-	until(t, "the password is blamed", func() bool {
+	testkit.Eventually(t, "the password is blamed", func() bool {
 		return strings.Contains(p.Status.Snapshot().Failure, "refuses the user name or the password")
 	})
 	p.stop()
@@ -278,14 +263,14 @@ func TestKamailioRefusesAWrongPassword(t *testing.T) {
 
 func TestWatchingNobodyIsAFailure(t *testing.T) {
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = silent.Close() })
 	o := &office{t: t, pbx: &siptest.Server{Addr: silent.LocalAddr().String(), PasswordFile: t.TempDir() + "/password"}}
-	must(t, os.WriteFile(o.pbx.PasswordFile, []byte(siptest.Password), 0o600))
+	testkit.Must(t, os.WriteFile(o.pbx.PasswordFile, []byte(siptest.Password), 0o600))
 	p := o.start(overUDP, person(1, "+49 40 98765-12"))
-	until(t, "the prefixes are blamed", func() bool { return strings.Contains(p.Status.Snapshot().Failure, "prefixes") })
+	testkit.Eventually(t, "the prefixes are blamed", func() bool { return strings.Contains(p.Status.Snapshot().Failure, "prefixes") })
 	p.people <- []client.Person{person(1, "201")}
-	until(t, "the failure is over", func() bool { return !strings.Contains(p.Status.Snapshot().Failure, "prefixes") })
+	testkit.Eventually(t, "the failure is over", func() bool { return !strings.Contains(p.Status.Snapshot().Failure, "prefixes") })
 }
 
 func staff(n int) (people []client.Person) {
@@ -297,7 +282,7 @@ func staff(n int) (people []client.Person) {
 
 func cpuTime(t testing.TB) time.Duration {
 	var usage syscall.Rusage
-	must(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	testkit.Must(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 

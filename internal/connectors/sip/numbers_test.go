@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 func testPlan(t testing.TB) numberPlan {
 	plan, err := (&Connector{Prefixes: []string{"+49 30 123456-", "0049 (0)40 98765 = 7", "+49 30 1234569 = 8", "+1 (212) 555-0", "+39 06 5550", "+43 = +43"}}).numberPlan()
-	must(t, err)
+	testkit.Must(t, err)
 	return plan
 }
 

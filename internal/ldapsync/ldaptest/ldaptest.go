@@ -13,7 +13,7 @@ import (
 
 	"rollcall/cluster/devca"
 	"rollcall/internal/pause"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // The entries that every server has.
@@ -103,6 +103,6 @@ func unpacked(t *testing.T) string {
 			}
 		}
 	}
-	skip.OutsideCI(t, "slapd is missing: make bin/slapd")
+	testkit.LeaveOut(t, "slapd is missing: make bin/slapd")
 	return ""
 }

@@ -11,12 +11,12 @@ import (
 	"syscall"
 	"testing"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/test/clustertest/internal/surface"
 )
 
 func TestBehindRoundRobin(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	c := startCluster(t)
 	tokens := map[string]string{}
 	signIn := c.newClient(t, 0, tokens)
@@ -39,9 +39,9 @@ func TestBehindRoundRobin(t *testing.T) {
 // may still be there.
 func pausedNode(c *client) {
 	url := c.field("url", c.stream("dave", "/v1/events?endpoint=tab").until(`"url"`))
-	must(c.t, c.nodes[c.home].process.Signal(syscall.SIGSTOP))
+	testkit.Must(c.t, c.nodes[c.home].process.Signal(syscall.SIGSTOP))
 	other := c.nextNode()
-	eventually(c.t, "the node is no member any more", func() bool { return c.view(c.nodes[other]).admitted() < nodeCount })
+	testkit.Eventually(c.t, "the node is no member any more", func() bool { return c.view(c.nodes[other]).admitted() < nodeCount })
 	for path, body := range map[string]string{
 		"/v1/watch":                            `{"url":"` + url + `","add":[]}`,
 		"/v1/publish":                          `{"source":"client","endpoint":"tab","availability":"Busy"}`,
@@ -57,7 +57,7 @@ func pausedNode(c *client) {
 // checkCoverage fails for each route that a node has not answered in a story.
 func checkCoverage(c *client) {
 	s, err := surface.Read("../../../")
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	if len(s.Routes) < 20 || len(s.Graph) < 20 {
 		c.t.Fatalf("only %d routes and %d paths of Graph were found in the source", len(s.Routes), len(s.Graph))
 	}

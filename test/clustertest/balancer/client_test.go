@@ -11,6 +11,7 @@ import (
 	"github.com/coder/websocket"
 
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/testkit"
 )
 
 // request is the method and the path of a request.
@@ -52,7 +53,7 @@ func (c *client) nextNode() int {
 func (c *client) send(as, method, url, body string, header ...string) *http.Response {
 	c.t.Helper()
 	r, err := http.NewRequestWithContext(c.ctx, method, url, strings.NewReader(body))
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	r.Header.Set("Content-Type", "application/json")
 	if token := c.token(as); token != "" {
 		r.Header.Set("Authorization", "Bearer "+token)
@@ -61,7 +62,7 @@ func (c *client) send(as, method, url, body string, header ...string) *http.Resp
 		r.Header.Set(header[i], header[i+1])
 	}
 	res, err := c.client.Do(r)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	return res
 }
 
@@ -69,7 +70,7 @@ func (c *client) send(as, method, url, body string, header ...string) *http.Resp
 func (c *client) open(node int, as, method, path, body string, header ...string) *http.Response {
 	c.t.Helper()
 	var res *http.Response
-	eventually(c.t, method+" "+path+" is taken", func() bool {
+	testkit.Eventually(c.t, method+" "+path+" is taken", func() bool {
 		c.turnTo(c.t, node)
 		res = c.send(as, method, c.url+strings.TrimPrefix(path, c.url), body, header...) //nolint:bodyclose // readAll or the caller closes it
 		if got := c.answeredBy(c.t, res); got != node {
@@ -125,7 +126,7 @@ func (c *client) refused(url string, header ...string) {
 func (c *client) awaitHead(status int, url string, header []string) {
 	c.t.Helper()
 	node := c.nextNode()
-	eventually(c.t, url+" is answered with "+http.StatusText(status), func() bool {
+	testkit.Eventually(c.t, url+" is answered with "+http.StatusText(status), func() bool {
 		res := c.open(node, "", http.MethodHead, url, "", header...)
 		readAll(res)
 		return res.StatusCode == status
@@ -193,11 +194,11 @@ func (c *client) dial(endpoint string) socket {
 	node := c.nextNode()
 	c.turnTo(c.t, node)
 	conn, res, err := websocket.Dial(c.ctx, c.url+"/v1/stream", &websocket.DialOptions{HTTPHeader: http.Header{"Origin": {c.url}}}) //nolint:bodyclose // the connection owns it
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	c.t.Cleanup(func() { _ = conn.CloseNow() })
 	c.expect(c.answeredBy(c.t, res), http.StatusSwitchingProtocols, res)
 	hello := `{"type":"hello","token":"` + c.token("user") + `","endpoint":"` + endpoint + `"}`
-	must(c.t, conn.Write(c.ctx, websocket.MessageText, []byte(hello)))
+	testkit.Must(c.t, conn.Write(c.ctx, websocket.MessageText, []byte(hello)))
 	return socket{c, conn}
 }
 
@@ -206,7 +207,7 @@ func (s socket) until(text string) string {
 	s.t.Helper()
 	for {
 		_, frame, err := s.conn.Read(s.ctx)
-		must(s.t, err)
+		testkit.Must(s.t, err)
 		if strings.Contains(string(frame), text) {
 			return string(frame)
 		}

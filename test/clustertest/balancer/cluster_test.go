@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 const (
@@ -62,7 +62,7 @@ func startCluster(t *testing.T) *cluster {
 	haproxy, err := exec.LookPath("haproxy")
 	if err != nil {
 		if haproxy, err = exec.LookPath("/usr/sbin/haproxy"); err != nil {
-			skip.OutsideCI(t, "haproxy is not installed: tools/need haproxy")
+			testkit.LeaveOut(t, "haproxy is not installed: tools/need haproxy")
 		}
 	}
 	dir := t.TempDir()
@@ -81,17 +81,17 @@ func startCluster(t *testing.T) *cluster {
 		fmt.Fprintf(&config, "  server %d %s\n", i, strings.TrimPrefix(c.nodes[i].url, "http://"))
 	}
 	for _, n := range c.nodes {
-		eventually(t, "the cluster has formed", func() bool { return c.view(n).formed() })
+		testkit.Eventually(t, "the cluster has formed", func() bool { return c.view(n).formed() })
 	}
 	file := filepath.Join(dir, "haproxy.cfg")
-	must(t, os.WriteFile(file, []byte(config.String()), 0o600))
+	testkit.Must(t, os.WriteFile(file, []byte(config.String()), 0o600))
 	socket, err := front.File()
-	must(t, err)
+	testkit.Must(t, err)
 	cmd := exec.Command(haproxy, "-db", "-f", file)
 	cmd.ExtraFiles = []*os.File{socket}
 	start(t, cmd, filepath.Join(dir, "haproxy.log"))
-	must(t, socket.Close())
-	must(t, front.Close())
+	testkit.Must(t, socket.Close())
+	testkit.Must(t, front.Close())
 	return c
 }
 
@@ -104,12 +104,12 @@ func (c *cluster) startNode(t *testing.T, program, data string, more []string) s
 		"serve", "--listen", public.Addr().String(), "--admin-listen", admin.Addr().String(), "--data", data,
 		"--public-url", c.url, "--gossip-listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0",
 	}, more...)...)
-	must(t, public.Close())
-	must(t, admin.Close())
+	testkit.Must(t, public.Close())
+	testkit.Must(t, admin.Close())
 	start(t, cmd, data+".log")
 	n.process = cmd.Process
 	c.nodes = append(c.nodes, n)
-	eventually(t, "the node has started", func() bool { return c.view(n).Gossip.Addr != "" })
+	testkit.Eventually(t, "the node has started", func() bool { return c.view(n).Gossip.Addr != "" })
 	return c.view(n).Gossip.Addr
 }
 
@@ -117,10 +117,10 @@ func (c *cluster) startNode(t *testing.T, program, data string, more []string) s
 func start(t *testing.T, cmd *exec.Cmd, log string) {
 	t.Helper()
 	out, err := os.Create(log)
-	must(t, err)
+	testkit.Must(t, err)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(t, cmd.Start())
+	testkit.Must(t, cmd.Start())
 	t.Cleanup(func() {
 		_, _, _ = cmd.Process.Kill(), cmd.Wait(), out.Close() // it was killed
 		if text, _ := os.ReadFile(log); t.Failed() {
@@ -132,7 +132,7 @@ func start(t *testing.T, cmd *exec.Cmd, log string) {
 func listen(t *testing.T) *net.TCPListener {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	must(t, err)
+	testkit.Must(t, err)
 	return l
 }
 
@@ -169,7 +169,7 @@ func (c *cluster) turnTo(t *testing.T, node int) {
 	t.Helper()
 	for c.next != node {
 		res, err := c.client.Get(c.url + "/livez")
-		must(t, err)
+		testkit.Must(t, err)
 		readAll(res)
 		c.answeredBy(t, res)
 	}
@@ -190,20 +190,4 @@ func readAll(res *http.Response) string {
 	text, _ := io.ReadAll(res.Body) // the caller checks the text
 	_ = res.Body.Close()
 	return string(text)
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(maxWait); !holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %s: %s", maxWait, what)
-		}
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/testkit"
 )
 
 // stories send every route of the public listener. A new route needs a request here, followed by one
@@ -105,7 +106,7 @@ func eventStream(c *client) {
 	s.until(`"items"`)
 	before := c.acknowledged()
 	c.call(204, "user", "POST", url+"ack", `{"seq":1}`)
-	eventually(c.t, "the stream's node has the acknowledgement", func() bool { return c.acknowledged() > before })
+	testkit.Eventually(c.t, "the stream's node has the acknowledgement", func() bool { return c.acknowledged() > before })
 	c.call(400, "dave", "POST", url+"ack", `{"seq":1}`)
 
 	earlier := c.find(`\d+`, c.call(200, "", "GET", "/v1/time", ""))
@@ -125,9 +126,9 @@ func eventStream(c *client) {
 // acknowledged returns how many states the clients of the story's first node have acknowledged.
 func (c *client) acknowledged() float64 {
 	res, err := c.client.Get(c.nodes[c.home].admin + "/metrics")
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	count, err := strconv.ParseFloat(c.find(`\nrollcall_acknowledged_total (\S+)`, readAll(res)), 64)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	return count
 }
 
@@ -177,7 +178,7 @@ func (c *client) operate(method, path string) string {
 // the welcome to count the list.
 func webSocket(c *client) {
 	var s socket
-	eventually(c.t, "a welcome counts the inherited list", func() bool {
+	testkit.Eventually(c.t, "a welcome counts the inherited list", func() bool {
 		endpoint := rand.Text()
 		c.sent = 0
 		url := c.field("url", c.dial(endpoint).until("welcome"))
@@ -194,7 +195,7 @@ func feed(c *client) {
 	token := last(c.call(200, "app", "GET", "/v1/changes?checkpoints=true", ""))
 	for _, r := range []struct{ method, body string }{{"GET", ""}, {"POST", `{"users":["` + c.guid + `"]}`}} {
 		note := c.note()
-		eventually(c.t, "the feed has the change", func() bool {
+		testkit.Eventually(c.t, "the feed has the change", func() bool {
 			found := false
 			for range nodeCount - 1 { // so that the next request's node does not depend on the number of attempts
 				lines := c.call(200, "app", r.method, "/v1/changes?checkpoints=true&after="+token, r.body)

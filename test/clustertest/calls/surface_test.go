@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/test/clustertest/internal/surface"
 )
@@ -125,7 +125,7 @@ func init() {
 // TestEverythingIsSent: each route, field, frame and source that the gateway's
 // source has is in the plans. A new one needs a value in this package.
 func TestEverythingIsSent(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	s, err := surface.Read("../../../")
 	if err != nil {
 		t.Fatal(err)
@@ -298,7 +298,7 @@ func fieldsOf(m protoreflect.MessageDescriptor) map[string]string {
 
 // TestPlanDependsOnlyOnItsSeed: else no failure could be played again.
 func TestPlanDependsOnlyOnItsSeed(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	text := func(seed uint64) string { return string(encode(Make(seed, []string{Kill, Restart}))) }
 	first := text(7)
 	if text(7) != first {

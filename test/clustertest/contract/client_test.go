@@ -21,6 +21,7 @@ import (
 	"rollcall/cmd/serve"
 	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/testkit"
 )
 
 const (
@@ -48,9 +49,9 @@ func startNode(t *testing.T, dir, name string, args ...string) *serve.Main {
 	var flags serve.Flags
 	_, err := kong.Must(&flags).Parse(append(args,
 		"--listen=127.0.0.1:0", "--admin-listen=127.0.0.1:0", "--data="+filepath.Join(dir, name), "--dev-key="+filepath.Join(dir, "key")))
-	must(t, err)
+	testkit.Must(t, err)
 	m, err := serve.Start(t.Context(), &flags, t.Output())
-	must(t, err)
+	testkit.Must(t, err)
 	return m
 }
 
@@ -60,14 +61,14 @@ func newClient(t *testing.T, dir string, args ...string) *client {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*maxWait)
 	t.Cleanup(cancel)
 	c := &client{t: t, ctx: ctx, node: startNode(t, dir, "node", args...), routes: http.NewServeMux(), seen: map[string]bool{}}
-	t.Cleanup(func() { must(t, c.node.Close()) })
+	t.Cleanup(func() { testkit.Must(t, c.node.Close()) })
 	c.issuerConfig = devissuer.Config{KeyFile: filepath.Join(dir, "key"), URL: c.node.URL + "/dev", Audience: gateway.Audience}
 	if slices.Contains(args, "--cluster=contract") {
 		c.issuerConfig.Name = "urn:rollcall:development:contract"
 	}
 	var err error
 	c.issuer, err = devissuer.New(c.issuerConfig)
-	must(t, err)
+	testkit.Must(t, err)
 	c.api, c.frames = parseDescription(t, c.download("/v1/openapi.json")), parseDescription(t, c.download("/v1/frames.schema.json"))
 	for pattern := range c.api.operations() {
 		c.routes.Handle(pattern, http.NotFoundHandler())
@@ -78,12 +79,12 @@ func newClient(t *testing.T, dir string, args ...string) *client {
 func (c *client) download(path string) []byte {
 	c.t.Helper()
 	r, err := http.NewRequestWithContext(c.ctx, http.MethodGet, c.node.URL+path, nil)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	res, err := http.DefaultClient.Do(r)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	defer func() { _ = res.Body.Close() }() // it was read
 	text, err := io.ReadAll(res.Body)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	return text
 }
 
@@ -94,7 +95,7 @@ func (c *client) token(login string) string {
 	if login == "app" {
 		token, err = c.issuer.AppToken(devissuer.HomeTenant, time.Hour)
 	}
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	return token
 }
 
@@ -104,9 +105,9 @@ func (c *client) tokenEndingIn(login string, d time.Duration) string {
 	config := c.issuerConfig
 	config.Now = func() time.Time { return time.Now().Add(d - time.Minute - time.Hour) }
 	issuer, err := devissuer.New(config)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	token, err := issuer.UserToken(login, time.Hour)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	return token
 }
 
@@ -131,7 +132,7 @@ func (c *client) open(status int, login, request, body string, header ...string)
 		base, login = c.node.Admin, ""
 	}
 	r, err := http.NewRequestWithContext(c.ctx, method, base+path, strings.NewReader(body))
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
@@ -163,7 +164,7 @@ func (c *client) roundTrip(r *http.Request) *http.Response {
 	c.t.Helper()
 	for {
 		res, err := http.DefaultClient.Do(r)
-		must(c.t, err)
+		testkit.Must(c.t, err)
 		c.t.Cleanup(func() { _ = res.Body.Close() }) // a stream may still be open
 		if res.Header.Get("Retry-After") == "" {
 			return res
@@ -237,7 +238,7 @@ func (c *client) call(status int, login, request, body string, header ...string)
 	c.t.Helper()
 	res, content := c.open(status, login, request, body, header...) //nolint:bodyclose // it is closed when the test ends
 	text, err := io.ReadAll(res.Body)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	if res.Header.Get("Content-Type") == "application/json" {
 		return c.check(c.api, content.at("schema"), text)
 	}
@@ -281,7 +282,7 @@ type socket struct {
 func (c *client) dial() *socket {
 	c.t.Helper()
 	ws, _, err := websocket.Dial(c.ctx, c.node.URL+"/v1/stream", nil) //nolint:bodyclose // the body is the socket
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	c.t.Cleanup(func() { _ = ws.CloseNow() }) // it may be closed already
 	c.seen["GET /v1/stream"] = true
 	return &socket{c, ws}
@@ -317,7 +318,7 @@ func (s *socket) send(frame string) {
 
 func (s *socket) sendInvalid(frame string) {
 	s.t.Helper()
-	must(s.t, s.ws.Write(s.ctx, websocket.MessageText, []byte(frame)))
+	testkit.Must(s.t, s.ws.Write(s.ctx, websocket.MessageText, []byte(frame)))
 }
 
 // next returns the next frame of a type. It skips batches and notices, and fails on other frames.

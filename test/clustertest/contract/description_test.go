@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"rollcall/internal/testkit"
 )
 
 type object = map[string]any
@@ -37,7 +39,7 @@ func parseDescription(t *testing.T, text []byte) *description {
 	})
 	c := jsonschema.NewCompiler()
 	c.AssertFormat()
-	must(t, c.AddResource(documentURL, root))
+	testkit.Must(t, c.AddResource(documentURL, root))
 	return &description{root, c}
 }
 
@@ -176,10 +178,3 @@ func texts(v any) (list []string) {
 }
 
 func keys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

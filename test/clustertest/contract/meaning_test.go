@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // TestDoneHasOnlyTheFieldsOfItsRequest uses an endpoint that watches a user, so that a watching of 0 is wrong.
 func TestDoneHasOnlyTheFieldsOfItsRequest(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	c := newClient(t, t.TempDir())
 	s, _ := c.connect(c.token("bob"), "tab", "")
 	for _, step := range []struct{ members, fields, watching string }{
@@ -39,7 +39,7 @@ func TestDoneHasOnlyTheFieldsOfItsRequest(t *testing.T) {
 }
 
 func TestRequestWithoutIDIsAnsweredOnError(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	c := newClient(t, t.TempDir())
 	s, _ := c.connect(c.token("bob"), "tab", "")
 	for _, step := range []struct{ frame, code string }{
@@ -61,7 +61,7 @@ func TestRequestWithoutIDIsAnsweredOnError(t *testing.T) {
 }
 
 func TestRefusedFrameSaysWhyAndLeavesTheSocketOpen(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	c := newClient(t, t.TempDir())
 	s, _ := c.connect(c.token("bob"), "tab", "")
 	for _, step := range []struct{ members, code, says string }{
@@ -78,7 +78,7 @@ func TestRefusedFrameSaysWhyAndLeavesTheSocketOpen(t *testing.T) {
 }
 
 func TestWelcomeAndSeqInEveryStateOfAnEndpoint(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	c := newClient(t, t.TempDir())
 	hello := func(state, more string, resumed bool, watching string) (*socket, string) {
 		t.Helper()
@@ -112,7 +112,7 @@ func TestWelcomeAndSeqInEveryStateOfAnEndpoint(t *testing.T) {
 }
 
 func TestTokenExpiringReportsTheRemainingTime(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	c := newClient(t, t.TempDir())
 	s, _ := c.connect(c.tokenEndingIn("bob", 20*time.Second), "tab", "")
 	notice := s.next("notice")

@@ -12,13 +12,12 @@ import (
 
 	"github.com/coder/websocket"
 
-	"rollcall/internal/norace"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // TestPythonWatcher runs examples/python/watcher.py. The test relays its frames to a node one by one.
 func TestPythonWatcher(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	dir := t.TempDir()
 	c := newClient(t, dir)
 	w := startWatcher(c, dir)
@@ -67,7 +66,7 @@ func findPython(t *testing.T) string {
 			return name
 		}
 	}
-	skip.OutsideCI(t, "no Python 3.11 with websockets: install Debian's python3-websockets")
+	testkit.LeaveOut(t, "no Python 3.11 with websockets: install Debian's python3-websockets")
 	return ""
 }
 
@@ -81,14 +80,14 @@ func startWatcher(c *client, dir string) *watcher {
 	}))
 	c.t.Cleanup(server.Close)
 	script, err := filepath.Abs(root + "examples/python/watcher.py")
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	w.cmd = exec.CommandContext(c.ctx, findPython(c.t), script, "--server", server.URL, "--token-command", "cat token; cp next token", "nobody", alice)
-	must(c.t, os.WriteFile(filepath.Join(dir, "token"), []byte(c.tokenEndingIn("bob", 30*time.Second)), 0o600))
-	must(c.t, os.WriteFile(filepath.Join(dir, "next"), []byte(c.token("bob")), 0o600))
+	testkit.Must(c.t, os.WriteFile(filepath.Join(dir, "token"), []byte(c.tokenEndingIn("bob", 30*time.Second)), 0o600))
+	testkit.Must(c.t, os.WriteFile(filepath.Join(dir, "next"), []byte(c.token("bob")), 0o600))
 	w.cmd.Dir, w.cmd.Stderr = dir, c.t.Output()
 	out, err := w.cmd.StdoutPipe()
-	must(c.t, err)
-	must(c.t, w.cmd.Start())
+	testkit.Must(c.t, err)
+	testkit.Must(c.t, w.cmd.Start())
 	c.t.Cleanup(func() {
 		_ = w.cmd.Process.Kill() // it has ended already unless the test failed
 		_ = w.cmd.Wait()
@@ -158,7 +157,7 @@ func (r *relay) relayUntil(what string, holds func() bool) {
 			r.node.send(string(text))
 			r.note(decode(t, text).(object))
 		case text := <-r.down:
-			must(t, r.watcher.Write(r.node.ctx, websocket.MessageText, text))
+			testkit.Must(t, r.watcher.Write(r.node.ctx, websocket.MessageText, text))
 			r.note(r.node.checkFrame("ServerFrame", text))
 		case <-timeout:
 			t.Fatal("timed out waiting for", what)

@@ -16,7 +16,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/explain"
 	"rollcall/internal/admin"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 	"rollcall/test/clustertest/internal/surface"
 )
@@ -26,7 +26,7 @@ const root = "../../../"
 func readFile(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(name)
-	must(t, err)
+	testkit.Must(t, err)
 	return string(text)
 }
 
@@ -74,10 +74,10 @@ func expectEqual(t *testing.T, what string, described, actual []string) {
 var foreignRoutes = regexp.MustCompile(`^/$|^GET /\{\$\}$|^GET /assets/$|/session/|/dev/company$|^/v1\.0/|^/beta/|^/scim/|^/debug/pprof/`)
 
 func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	d := readDescription(t)
 	s, err := surface.Read(root)
-	must(t, err)
+	testkit.Must(t, err)
 	for pattern, where := range s.Routes {
 		mux := http.NewServeMux()
 		mux.Handle(pattern, http.NotFoundHandler())
@@ -94,7 +94,7 @@ func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
 }
 
 func TestEveryQueryParameterIsDescribed(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	c := newClient(t, t.TempDir())
 	source := readSource(t, "internal/admin/api.go", "internal/admin/backups.go", "internal/admin/directory.go", "internal/admin/connectors.go", "gateway/native/ignored.go")
 	for pattern, operation := range c.api.operations() {
@@ -117,7 +117,7 @@ func TestEveryQueryParameterIsDescribed(t *testing.T) {
 
 // TestEveryNativeFieldIsDescribed reads the source, because most of these types are not exported.
 func TestEveryNativeFieldIsDescribed(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	described := map[string]bool{}
 	d := readDescription(t)
 	for _, schema := range d.clientSchemas() {
@@ -134,7 +134,7 @@ func TestEveryNativeFieldIsDescribed(t *testing.T) {
 
 // TestReceivedValuesAreExtensible guards generated clients, which reject a whole message for one unknown value.
 func TestReceivedValuesAreExtensible(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	d := readDescription(t)
 	received := []place{schemas.at("ServerFrame")}
 	for _, operation := range d.operations() {
@@ -150,12 +150,12 @@ func TestReceivedValuesAreExtensible(t *testing.T) {
 }
 
 func TestDescribedServerURLsMatchTheListeners(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	d := readDescription(t)
 	first := func(p place) string { return d.get(p.at("servers", "0"))["url"].(string) }
 	for _, base := range []string{"https://presence.example.com/", "https://example.com/presence/"} {
 		document, err := url.Parse(base + "v1/openapi.json")
-		must(t, err)
+		testkit.Must(t, err)
 		if server, err := document.Parse(first("")); err != nil || server.String() != base {
 			t.Errorf("the server of %s is %s (%v), want %s", document, server, err, base)
 		}
@@ -192,7 +192,7 @@ func (d *description) reachable(next []place) []place {
 
 // TestReportsHaveTheFieldsOfTheirTypes also covers fields that are rarely sent.
 func TestReportsHaveTheFieldsOfTheirTypes(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	d := readDescription(t)
 	for _, report := range []any{
 		gateway.CheckLine{}, gateway.ClusterReport{}, gateway.ConnectionsReport{}, gateway.DeliveryReport{}, gateway.DevicesReport{},
@@ -242,7 +242,7 @@ func compareType(t *testing.T, d *description, schema place, of reflect.Type) {
 }
 
 func TestEveryValueIsDescribed(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	d := readDescription(t)
 	values := func(name string) []string { return texts(d.get(schemas.at(name))["enum"]) }
 	expectEqual(t, "availability", values("Availability"), namesFrom[presence.Availability](0))
@@ -266,7 +266,7 @@ func namesFrom[T interface {
 
 // TestManualListsFieldsAndValues compares docs/protocol.md with the description.
 func TestManualListsFieldsAndValues(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	d, page := readDescription(t), readFile(t, root+"docs/protocol.md")
 	words := func(text string) []string { return submatches("`([^`]+)`", text) }
 	listed := map[place]bool{}

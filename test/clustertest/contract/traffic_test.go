@@ -11,12 +11,12 @@ import (
 
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/ldapsync/ldaptest"
-	"rollcall/internal/norace"
+	"rollcall/internal/testkit"
 )
 
 // TestTrafficIsAsDescribed uses every operation, frame and field of a request at a member of a cluster.
 func TestTrafficIsAsDescribed(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	dir := t.TempDir()
 	ldap := ldaptest.Start(t, "", "dn: uid=ada,"+ldaptest.Base+"\nobjectClass: inetOrgPerson\nuid: ada\ncn: Ada\nsn: L\n")
 	c := newClient(t, dir, append(ldap.Flags(), "--cluster=contract", "--gossip-listen=127.0.0.1:0")...)
@@ -71,7 +71,7 @@ func (c *client) await(what string, holds func() bool) {
 // readDirectory reads the fictional company, which has groups and photos.
 func readDirectory(c *client) {
 	req, err := http.NewRequestWithContext(c.ctx, http.MethodPost, c.node.URL+"/dev/company", nil)
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	c.roundTrip(req) //nolint:bodyclose // it is closed when the test ends
 	first := func(page object) object { return page["items"].([]any)[0].(object) }
 	c.call(200, "alice", "GET /v1/me", "")
@@ -186,7 +186,7 @@ func eventStreams(c *client) {
 	next := c.events("bob", "/v1/events?endpoint=page&device=Web&client=test")
 	welcome := next("welcome")
 	endpoint, err := url.Parse(welcome["url"].(string))
-	must(c.t, err)
+	testkit.Must(c.t, err)
 	c.call(200, "bob", "POST /v1/watch", `{"url":"`+endpoint.String()+`","add":["`+alice+`"],"remove":[],"replace":true}`)
 	seq := number(next("batch")["seq"])
 	c.call(204, "bob", "POST "+endpoint.Path+"ack", `{"seq":`+seq+`}`)
@@ -220,7 +220,7 @@ func refusals(c *client) {
 
 // TestRefusalsOutsideTheRoutesAreAsDescribed covers the answers of the HTTP server and the WebSocket handshake.
 func TestRefusalsOutsideTheRoutesAreAsDescribed(t *testing.T) {
-	norace.Only(t)
+	testkit.NoRace(t)
 	dir := t.TempDir()
 	c := newClient(t, dir)
 	handshake := []string{"Upgrade", "websocket", "Connection", "Upgrade", "Sec-WebSocket-Version", "13", "Sec-WebSocket-Key", "AAAAAAAAAAAAAAAAAAAAAA=="}
@@ -239,7 +239,7 @@ func TestRefusalsOutsideTheRoutesAreAsDescribed(t *testing.T) {
 
 	production := *c
 	production.node = startNode(t, dir, "production", "--issuer="+c.issuerConfig.URL, "--audience="+c.issuerConfig.Audience)
-	defer func() { must(t, production.node.Close()) }()
+	defer func() { testkit.Must(t, production.node.Close()) }()
 	production.call(404, "", "GET /dev/token?user=bob", "")
 }
 
@@ -297,7 +297,7 @@ func secondMember(c *client, dir string) {
 	first := report()
 	second := startNode(c.t, dir, "second", "--cluster=contract", "--gossip-listen=127.0.0.1:0", "--join="+first["gossip"].(object)["addr"].(string))
 	c.await("the node has a peer", func() bool { return len(report()["peers"].([]any)) > 0 })
-	must(c.t, second.Close())
+	testkit.Must(c.t, second.Close())
 	c.await("the member has left", func() bool {
 		for _, m := range report()["members"].([]any) {
 			if m := m.(object); m["state"] == "left" || m["state"] == "dead" {
@@ -318,6 +318,6 @@ func drain(c *client) {
 	c.call(202, "operator", "POST /admin/v1/drain", "")
 	s.next("notice")
 	next("notice")
-	must(c.t, s.ws.CloseNow())
+	testkit.Must(c.t, s.ws.CloseNow())
 	c.call(200, "operator", "POST /admin/v1/drain?wait=true", "")
 }

@@ -19,7 +19,7 @@ import (
 	"rollcall/client"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars/calendartest"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 var base = calendartest.Base()
@@ -57,7 +57,7 @@ func writeFile(t *testing.T, text string) string {
 
 func startRadicale(t *testing.T) *radicale {
 	if _, err := os.Stat("/usr/lib/python3/dist-packages/radicale"); err != nil {
-		skip.OutsideCI(t, "Debian's python3-radicale is missing: make radicale")
+		testkit.LeaveOut(t, "Debian's python3-radicale is missing: make radicale")
 	}
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -18,17 +18,11 @@ import (
 	"go.uber.org/goleak"
 
 	"rollcall/internal/connectors/sip/subscriber"
+	"rollcall/internal/testkit"
 	"rollcall/panics"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func config(t testing.TB, transport, address string) Config {
 	return Config{
@@ -47,33 +41,33 @@ func request(method, callID, headers, body string) string {
 func parse(t testing.TB, text string) sip.Message {
 	t.Helper()
 	msg, err := sip.ParseMessage([]byte(text))
-	must(t, err)
+	testkit.Must(t, err)
 	return msg
 }
 
 // overUDP returns a link, and the socket of its server.
 func overUDP(t *testing.T) (*Link, *net.UDPConn) {
 	server, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(func() { _ = server.Close() })
 	l, err := Dial(t.Context(), config(t, "udp", server.LocalAddr().String()))
-	must(t, err)
+	testkit.Must(t, err)
 	t.Cleanup(l.Close)
 	return l, server
 }
 
 func read(t *testing.T, conn net.Conn) string {
 	t.Helper()
-	must(t, conn.SetReadDeadline(time.Now().Add(time.Minute)))
+	testkit.Must(t, conn.SetReadDeadline(time.Now().Add(time.Minute)))
 	buffer := make([]byte, 4096)
 	n, err := conn.Read(buffer)
-	must(t, err)
+	testkit.Must(t, err)
 	return string(buffer[:n])
 }
 
 func send(t *testing.T, from *net.UDPConn, to *Link, text string) {
 	_, err := from.WriteToUDPAddrPort([]byte(text), to.local)
-	must(t, err)
+	testkit.Must(t, err)
 }
 
 func TestAnswersToRequestsAndSilenceAboutThem(t *testing.T) {
@@ -154,7 +148,7 @@ func TestTLS(t *testing.T) {
 	certified := httptest.NewTLSServer(nil)
 	certified.Close()
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: certified.TLS.Certificates})
-	must(t, err)
+	testkit.Must(t, err)
 	defer func() { _ = listener.Close() }()
 	conns := make(chan net.Conn, 2)
 	go func() {
@@ -171,16 +165,16 @@ func TestTLS(t *testing.T) {
 	_ = (<-conns).Close()
 	cfg.TLS.RootCAs.AddCert(certified.Certificate())
 	l, err := Dial(t.Context(), cfg)
-	must(t, err)
+	testkit.Must(t, err)
 	defer l.Close()
 	server, done := <-conns, subscribe(t, l)
 	req := read(t, server)
 	_, err = server.Write([]byte(request("NOTIFY", "known", "Event: dialog\r\n", "") + reply(t, req, 200)))
-	must(t, err)
+	testkit.Must(t, err)
 	if res, answer := <-done, read(t, server); res.Status != 200 || !strings.HasPrefix(answer, "SIP/2.0 200") || !strings.Contains(req, "Via: SIP/2.0/TLS") {
 		t.Errorf("got %+v for\n%s\nand answered\n%s", res, req, answer)
 	}
-	must(t, server.Close())
+	testkit.Must(t, server.Close())
 	<-l.Closed()
 }
 

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"rollcall/internal/pause"
-	"rollcall/internal/skip"
+	"rollcall/internal/testkit"
 )
 
 // The values that every server has.
@@ -199,6 +199,6 @@ func unpacked(t testing.TB) string {
 			}
 		}
 	}
-	skip.OutsideCI(t, "Kamailio is missing: make bin/kamailio")
+	testkit.LeaveOut(t, "Kamailio is missing: make bin/kamailio")
 	return ""
 }
