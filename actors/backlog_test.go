@@ -16,6 +16,7 @@ import (
 
 // A returning node gets its shards and missed data quickly in an idle cluster, and slowly during a backlog.
 func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	afterReturn := func(behind bool) (adopts, pulls int64) {
 		inNetwork(t, func(t *testing.T, n *network) {
@@ -74,6 +75,7 @@ func (p *peerNode) queueLogins() (stop func()) {
 // A device whose gateway has died may be waiting for admission at another one. It stays online while logins are queued
 // there, but for at most a minute.
 func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
+	testkit.Slow(t)
 	for name, queuedFor := range map[string]time.Duration{"the queue ends": 30 * time.Second, "it does not": time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, n *network) {

@@ -5,7 +5,6 @@ import (
 	"math/rand"
 	"sync"
 	"testing"
-	"time"
 
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -31,6 +30,7 @@ func TestListLargerThanTheQueueArrivesInWaves(t *testing.T) {
 
 // A client that falls too far behind skips updates, but gets the newest state.
 func TestOverflowEndsInTheNewestState(t *testing.T) {
+	testkit.Slow(t)
 	w := start(t)
 	w.fast(home)
 	d := w.connect(bob, "phone")
@@ -62,6 +62,7 @@ func TestOverflowEndsInTheNewestState(t *testing.T) {
 // A node that is short of memory drops the queues of slow clients, who still end with the newest state. Small queues
 // are kept.
 func TestShedQueuesAreFilledAgain(t *testing.T) {
+	testkit.Slow(t)
 	w := start(t)
 	w.fast(home)
 	slow, quick := w.connect(bob, "phone"), w.connect(carol, "phone")
@@ -99,6 +100,7 @@ func TestShedQueuesAreFilledAgain(t *testing.T) {
 // All users publish, watch, unwatch, block and reconnect at once. Afterwards every device agrees with a fresh read, and
 // no version has gone back.
 func TestChaosConverges(t *testing.T) {
+	testkit.Slow(t)
 	w := start(t)
 	w.fast(home, foreign)
 	var users []presence.UserID
@@ -110,9 +112,8 @@ func TestChaosConverges(t *testing.T) {
 		devices[i] = w.connect(u, "d")
 	}
 	var wg sync.WaitGroup
-	end := time.Now().Add(3 * time.Second)
 	for i := range users {
-		wg.Go(func() { live(w, devices[i], users, rand.New(rand.NewSource(int64(i))), end) })
+		wg.Go(func() { live(w, devices[i], users, rand.New(rand.NewSource(int64(i)))) })
 	}
 	wg.Wait()
 	for _, d := range devices {
@@ -140,9 +141,9 @@ func (d *device) back() int {
 	return d.regressions
 }
 
-func live(w *world, d *device, users []presence.UserID, r *rand.Rand, end time.Time) {
+func live(w *world, d *device, users []presence.UserID, r *rand.Rand) {
 	pick := func() presence.UserID { return users[r.Intn(len(users))] }
-	for time.Now().Before(end) {
+	for range testkit.Size(1000, 200) {
 		switch r.Intn(8) {
 		case 0, 1:
 			w.publish(d.key.User, w.busy())
@@ -165,6 +166,7 @@ func live(w *world, d *device, users []presence.UserID, r *rand.Rand, end time.T
 }
 
 func TestNotifyFromAnotherNode(t *testing.T) {
+	testkit.Slow(t)
 	w := start(t)
 	d := w.connect(bob, "phone")
 	d.add(alice)

@@ -35,6 +35,7 @@ func TestPublishAcrossNodes(t *testing.T) {
 // A user moves to another node and back. Its state, version, watchers and lists are unchanged, and publishes made
 // meanwhile arrive.
 func TestHandoverKeepsEverything(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -119,6 +120,7 @@ func TestUsersRecoverAfterTheirOwnerDies(t *testing.T) {
 // A node that was wrongly believed dead gives up the shards that others took over, and the publishes it received
 // meanwhile are merged.
 func TestWritesOfANodeWronglyBelievedDeadAreMerged(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -149,6 +151,7 @@ func TestWritesOfANodeWronglyBelievedDeadAreMerged(t *testing.T) {
 
 // The devices of a dead gateway get a grace period to reconnect elsewhere. The rest go offline.
 func TestDevicesOfADeadGatewayGetAGracePeriod(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		lost, back := n.userOn("n2", "lost"), n.userOn("n2", "back")
@@ -178,6 +181,7 @@ func TestDevicesOfADeadGatewayGetAGracePeriod(t *testing.T) {
 // A client reconnects at another gateway before the old one has noticed. Late messages of the old gateway do not affect
 // it.
 func TestOldGatewayDoesNotDisturbAClientThatMoved(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n3", "mover")
@@ -202,6 +206,7 @@ func TestOldGatewayDoesNotDisturbAClientThatMoved(t *testing.T) {
 
 // A policy reaches every node at once, or within seconds if a message is lost. It also reaches a node that joins later.
 func TestPolicyReachesEveryNode(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -268,6 +273,7 @@ func TestWatchThroughAnotherGateway(t *testing.T) {
 // An owner that is cut off from a gateway lets that gateway's sessions expire. After the partition heals, the devices
 // are online again and all watchers have the owner's version.
 func TestPartitionDoesNotEndLivingSessions(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		cut := []topology.Member{nodes[2].self}

@@ -90,6 +90,7 @@ func TestMergedSessionsStayWithinTheLimit(t *testing.T) {
 
 // All replicas of an oversized record shrink to the same sessions, including a replica that was down meanwhile.
 func TestReplicasDropTheSameSurplusSessions(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		n.min = 2
 		nodes := n.start(3)

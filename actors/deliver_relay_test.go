@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"rollcall/actors/internal/endpoint"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
 func TestVeryLargeFanOutEndsWithTheNewestEverywhere(t *testing.T) {
+	testkit.Slow(t)
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		w.fast(home)
 		var devices []*device

@@ -9,6 +9,7 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -47,6 +48,7 @@ func TestLateMessagesOfAnOldGatewayAreIgnored(t *testing.T) {
 // A device publishes at its second gateway before the owner learns of the first. The device stays with the second,
 // whose renewals count.
 func TestLateAttachmentDoesNotTakeAPublishingDevice(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n3", "mover")
@@ -122,6 +124,7 @@ func TestRepeatedSessionDoesNotReplaceALiveOne(t *testing.T) {
 // While a link between two nodes flaps, each serves the other's users, and a renewal reaches only one of them. The
 // other must not end the session.
 func TestFlappingConnectionEndsNoLivingSession(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "still")
@@ -184,6 +187,7 @@ func TestStallsDoNotExtendSessionsOfADeadGateway(t *testing.T) {
 // Renewals sent while the owner was stalled may be lost. A device whose gateway is alive therefore gets a whole new
 // lease.
 func TestStallExtendsLeasesOfConnectedDevices(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes, u, d := n.calling()
 		d.forget()
@@ -216,12 +220,14 @@ func TestStallExtendsLeasesOfConnectedDevices(t *testing.T) {
 // An owner that hung handles an old publish long after other nodes took over. The device's newer state stays, whether
 // the owner learns of it by replication or by reading.
 func TestHungOwnerDoesNotApplyAnOutdatedPublish(t *testing.T) {
+	testkit.Slow(t)
 	t.Run("is told", func(t *testing.T) { hangs(t, false) })
 	t.Run("asks", func(t *testing.T) { hangs(t, true) })
 }
 
 // A publish that reaches the owner after its device has moved to another gateway is refused.
 func TestLatePublishOfAnOldGatewayIsRefused(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n3", "mover")
@@ -248,6 +254,7 @@ func TestLatePublishOfAnOldGatewayIsRefused(t *testing.T) {
 // A gateway that hung reads a publish from a connection that the device has since abandoned. The publish gets a late
 // stamp, but must not replace the device's newer state.
 func TestPublishOnAnAbandonedConnectionIsRefused(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n3", "mover")
@@ -381,6 +388,7 @@ func onlyGhostEnds(t *testing.T, meanwhile func(*network)) {
 // A lease stored by a dead owner can last for most of a minute. A device of the dead node still goes offline after the
 // grace period, even if its user is loaded only after the death.
 func TestSessionOfADeadNodeEndsWhenLoadedAfterTheDeath(t *testing.T) {
+	testkit.Slow(t)
 	onlyGhostEnds(t, func(n *network) {
 		wait(18 * time.Second)
 	})
@@ -388,6 +396,7 @@ func TestSessionOfADeadNodeEndsWhenLoadedAfterTheDeath(t *testing.T) {
 
 // A node that returns within the grace of its former devices does not start that grace again.
 func TestSessionOfADeadNodeEndsThoughTheNodeReturns(t *testing.T) {
+	testkit.Slow(t)
 	onlyGhostEnds(t, func(n *network) {
 		wait(5 * time.Second)
 		n.restart("n1", 0)
@@ -399,6 +408,7 @@ func TestSessionOfADeadNodeEndsThoughTheNodeReturns(t *testing.T) {
 // The dead owner's last write of a session can arrive after the user was loaded, by a repair or
 // from a stand-in. Its whole lease does not count either.
 func TestSessionOfADeadNodeEndsWhenItIsReplicatedLate(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		ghost := n.ownedBy([]string{"n2", "n3", "n1"}, []string{"n3", "n2"})

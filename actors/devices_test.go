@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -23,6 +24,7 @@ func (d *device) session(kind presence.Device, a presence.Availability, act pres
 // A user who alternates between two available devices stays available. Nothing is announced or stored, and pacing is
 // not used up.
 func TestAlternatingBetweenTwoDevicesAnnouncesNothing(t *testing.T) {
+	testkit.Slow(t)
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		d := w.connect(alice, "desk")
 		d.add(bob)
@@ -48,6 +50,7 @@ func TestAlternatingBetweenTwoDevicesAnnouncesNothing(t *testing.T) {
 // A user who has long been away loses the connection for longer than the grace period. The device's return does not
 // count as user activity.
 func TestReconnectIsNotUserActivity(t *testing.T) {
+	testkit.Slow(t)
 	for name, tt := range map[string]struct {
 		lost  time.Duration
 		again func(d *device)
@@ -94,6 +97,7 @@ func TestReconnectIsNotUserActivity(t *testing.T) {
 
 // Repeating a state counts as user activity, except just after a reconnect, when clients repeat it automatically.
 func TestRepeatingAStateCountsAsActivity(t *testing.T) {
+	testkit.Slow(t)
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		d := w.connect(alice, "desk")
 		d.add(bob)
@@ -119,6 +123,7 @@ func TestRepeatingAStateCountsAsActivity(t *testing.T) {
 // After a restart, away users stay away and active users stay active, although activity times are not stored. This also
 // holds before the devices have reconnected.
 func TestRestartKeepsUsersAwayOrAvailable(t *testing.T) {
+	testkit.Slow(t)
 	for name, tt := range map[string]struct {
 		used bool // during the last twenty minutes
 		want presence.Availability

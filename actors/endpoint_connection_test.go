@@ -8,6 +8,7 @@ import (
 
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -15,6 +16,7 @@ import (
 // A device that vanishes is shown as offline 30 s after its last sign of life. It is back as soon as the same
 // connection answers.
 func TestSilentDeviceIsOfflineWithinHalfAMinute(t *testing.T) {
+	testkit.Slow(t)
 	for _, since := range []time.Duration{time.Millisecond, 7 * time.Second, 13 * time.Second, 19 * time.Second} {
 		virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 			watcher := w.connect(alice, "desk")
@@ -23,10 +25,9 @@ func TestSilentDeviceIsOfflineWithinHalfAMinute(t *testing.T) {
 			d.publishSession(1, presence.Busy, presence.ActInACall)
 			wait(4 * time.Minute)
 			watcher.wants(bob, presence.Busy, presence.ActInACall) // pings keep it alive
-			for heard := d.LastHeard(); d.LastHeard().Equal(heard); {
-				wait(10 * time.Millisecond)
-			}
-			wait(since)
+			heard := d.LastHeard()
+			testkit.Eventually(t, "the next ping is answered", func() bool { return d.LastHeard().After(heard) })
+			wait(time.Until(d.LastHeard().Add(since)))
 			d.setDeaf(true)
 			wait(time.Until(d.LastHeard().Add(29 * time.Second)))
 			watcher.wants(bob, presence.Busy, presence.ActInACall)
@@ -53,6 +54,7 @@ func TestSilentDeviceIsOfflineWithinHalfAMinute(t *testing.T) {
 
 // A slow or briefly interrupted connection does not make a user offline.
 func TestSlowLineStaysOnline(t *testing.T) {
+	testkit.Slow(t)
 	for _, late := range []time.Duration{3 * time.Second, 8500 * time.Millisecond} {
 		virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 			watcher := w.connect(alice, "desk")
@@ -80,6 +82,7 @@ func TestSlowLineStaysOnline(t *testing.T) {
 // A device that reports sleep goes offline after the grace period, although it still answers pings. It is back when it
 // reports waking.
 func TestSleepingDeviceGoesOfflineUntilItWakes(t *testing.T) {
+	testkit.Slow(t)
 	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
 		watcher := w.connect(alice, "desk")
 		watcher.add(bob)
@@ -112,6 +115,7 @@ func TestSleepingDeviceGoesOfflineUntilItWakes(t *testing.T) {
 
 // An owner of the first release expects a renewal within 30 s if it does not know the device's gateway.
 func TestLeasesAreRenewedSoonerForTheFirstRelease(t *testing.T) {
+	testkit.Slow(t)
 	for release, most := range map[uint32]time.Duration{2: 29 * time.Second, env.AfterFirstRelease: env.RenewLeaseEvery + time.Second} {
 		inNetwork(t, func(t *testing.T, n *network) {
 			nodes, _, _ := n.calling()

@@ -9,6 +9,7 @@ import (
 	"rollcall/actors/internal/endpoint"
 	"rollcall/cluster"
 	"rollcall/internal/inbound"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -50,6 +51,7 @@ func (s *failover) wantsError(err error, want *messages.Error) {
 
 // The session lives with the endpoint, also if the owner had forgotten the endpoint before the publish.
 func TestDevicePublishAtAnotherGateway(t *testing.T) {
+	testkit.Slow(t)
 	inForwarding(t, func(s *failover) {
 		wait(20 * time.Minute)
 		s.must(nil, s.publishAt(s.t.Context(), s.old, presence.Busy, presence.ActInACall))
@@ -63,6 +65,7 @@ func TestDevicePublishAtAnotherGateway(t *testing.T) {
 
 // An endpoint that waits for its client must not take the publish from the one that is connected.
 func TestDevicePublishPrefersTheConnectedEndpoint(t *testing.T) {
+	testkit.Slow(t)
 	inForwarding(t, func(s *failover) {
 		s.losing(func(from, to string, e *messages.Envelope) bool { // the old endpoint is not superseded
 			return from == "n3" && to == "n2" && len(e.Routed) > 0 && e.Routed[0].Type == "rollcall.v1.Superseded"
@@ -92,6 +95,7 @@ func TestDevicePublishAcceptsAnotherSpellingOfTheID(t *testing.T) {
 // A forwarded publish that is held up replaces no later one: not at the owner, and not in the
 // endpoint, which repeats its session to the next owner.
 func TestDelayedForwardedPublishReplacesNoLaterOne(t *testing.T) {
+	testkit.Slow(t)
 	for name, ownerAnswers := range map[string]bool{"the owner answers": true, "the owner dies": false} {
 		t.Run(name, func(t *testing.T) {
 			inForwarding(t, func(s *failover) {
@@ -115,6 +119,7 @@ func TestDelayedForwardedPublishReplacesNoLaterOne(t *testing.T) {
 
 // Only the gateway at which a write arrived knows that its refusal was prompt, and may stamp it again.
 func TestForwardedWritesAreRestampedWhereTheyArrived(t *testing.T) {
+	testkit.Slow(t)
 	inForwarding(t, func(s *failover) {
 		ahead := s.live.writes.Own()
 		ahead.Stamp.Version += presence.Version(time.Second.Milliseconds() << 16)
@@ -147,6 +152,7 @@ func TestAckAtAnotherGateway(t *testing.T) {
 
 // "No such endpoint" is final, so it is returned only when every gateway has answered.
 func TestEndpointIsNotFoundOnlyIfAllGatewaysAnswer(t *testing.T) {
+	testkit.Slow(t)
 	inForwarding(t, func(s *failover) {
 		ctx, busy := s.t.Context(), deviceState(presence.Busy, presence.ActInACall)
 		_, err := s.old.PublishAt(ctx, carol, []string{"phone"}, busy)

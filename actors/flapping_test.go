@@ -4,12 +4,14 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
 // A device that connects during a hold-down renews its lease at its own node alone. The owner knows
 // its session from replication, and its gateway from the session's stamp.
 func TestSessionStartedDuringAHoldDownSurvives(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n1", "still")
@@ -40,6 +42,7 @@ func TestSessionStartedDuringAHoldDownSurvives(t *testing.T) {
 // The gateway holds the owner down for longer than the owner holds the gateway down. Meanwhile the
 // owner gets no renewals, but still ends the session of a device that it knows to have left.
 func TestUnequalHoldDownsEndNoLiveSession(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		stays, leaves := n.userOn("n1", "stays"), n.userOn("n1", "leaves")

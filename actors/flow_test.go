@@ -83,6 +83,7 @@ func TestNothingIsAnnouncedBeforeItIsCommitted(t *testing.T) {
 // Whichever commit of a series fails, its publisher gets an error, no watcher sees it, and the user continues from the
 // stored state.
 func TestFailedCommitIsNeverAnnounced(t *testing.T) {
+	testkit.Slow(t)
 	states := []presence.Availability{presence.Busy, presence.Away, presence.Available}
 	for n := 1; n <= 5; n++ {
 		t.Run(fmt.Sprint("commit ", n), func(t *testing.T) {

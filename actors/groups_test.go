@@ -15,6 +15,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/directory"
 	"rollcall/internal/tally"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -174,13 +175,7 @@ const (
 
 // startWithGroups is like start, but the nodes speak a protocol that knows groups.
 func (n *network) startWithGroups(count int) []*peerNode {
-	nodes, ids := n.start(count), []string{}
-	for _, p := range nodes {
-		p.self.Protocol, ids = cluster.DirectoryProtocol, append(ids, p.id)
-	}
-	n.members(ids...)
-	n.settle()
-	return nodes
+	return n.startSpeaking(count, cluster.DirectoryProtocol)
 }
 
 func TestGroupFollowsStatesAndMembers(t *testing.T) {
@@ -273,6 +268,7 @@ func TestGroupRevealsNoHiddenMember(t *testing.T) {
 }
 
 func TestGroupFollowsBlocksAcrossNodes(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.startWithGroups(2)
 		u := n.userOn("n2", "pub")
@@ -369,6 +365,7 @@ func TestGroupLimitsOfAGateway(t *testing.T) {
 }
 
 func TestGroupSurvivesHandoffLossAndDeath(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.startWithGroups(3)
 		users := crowdOf(600)

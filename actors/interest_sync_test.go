@@ -9,12 +9,14 @@ import (
 
 	"rollcall/actors/internal/interest"
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
 // Silently lost notifications and registrations are found by the periodic comparison and its recheck.
 func TestChecksumsRevealLostUpdatesAndRegistrations(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u, other := n.userOn("n2", "pub"), n.userOn("n2", "other")
@@ -44,6 +46,7 @@ func TestChecksumsRevealLostUpdatesAndRegistrations(t *testing.T) {
 
 // With frequent changes some update is always in flight. That must not cause new registrations.
 func TestUpdatesInFlightCauseNoRepair(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		d := nodes[2].connect(bob, "desk")
@@ -72,6 +75,7 @@ func TestUpdatesInFlightCauseNoRepair(t *testing.T) {
 
 // No other node can replace the only owner, so suspecting it must not make the gateway register everything again.
 func TestSuspectingTheOnlyOwnerCausesNoRegistrations(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		nodes[0].self.Roles = topology.Gateway
@@ -134,6 +138,7 @@ func TestEndOfACutForgetsNoRegistration(t *testing.T) {
 // A new owner drops the registrations of a gateway that it has not admitted yet. They reach it by way of
 // the old owner, and are made again soon after the two have met.
 func TestRegistrationsLostInAJoinAreMadeAgain(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		old := n.start(2)
 		joiner := n.add("n3", 1, nil)
@@ -157,6 +162,7 @@ func TestRegistrationsLostInAJoinAreMadeAgain(t *testing.T) {
 
 // The new owner of a shard has no registrations until the shard is handed over. That is no loss.
 func TestSlowHandoverCausesNoRepair(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		old := n.start(2)
 		n.add("n3", 1, nil)

@@ -38,6 +38,7 @@ type story struct {
 // restarts. Each change must be announced once, correctly and on time. ROLLCALL_SEED replays one story, and
 // ROLLCALL_STORIES adds random ones.
 func TestRandomDaysMatchTheModel(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	seeds := []uint64{1}
 	if more, err := strconv.Atoi(os.Getenv("ROLLCALL_STORIES")); err == nil {

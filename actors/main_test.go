@@ -3,7 +3,9 @@ package actors
 import (
 	"context"
 	"errors"
+	"flag"
 	"log/slog"
+	"runtime/debug"
 	"sync"
 	"testing"
 	"time"
@@ -21,7 +23,12 @@ import (
 	"rollcall/wheel"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if flag.Parse(); flag.Lookup("test.bench").Value.String() == "" {
+		debug.SetGCPercent(400) // each node allocates tens of thousands of maps, which every collection would scan
+	}
+	goleak.VerifyTestMain(m)
+}
 
 var (
 	home    = tenantN(1)

@@ -13,6 +13,7 @@ import (
 
 	"rollcall/actors/testnet"
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
@@ -91,13 +92,17 @@ func (n *network) addOn(id string, incarnation uint64, disk replication.Disk, no
 }
 
 // start returns a settled cluster of count nodes, named n1, n2 and so on.
-func (n *network) start(count int) []*peerNode {
+func (n *network) start(count int) []*peerNode { return n.startSpeaking(count, 0) }
+
+// startSpeaking is start for nodes that announce a version of the protocol.
+func (n *network) startSpeaking(count int, protocol uint32) []*peerNode {
 	var list []*peerNode
 	var ids []string
 	for i := range count {
 		id := fmt.Sprint("n", i+1)
 		ids = append(ids, id)
 		list = append(list, n.add(id, 1, nil))
+		list[i].self.Protocol = protocol
 	}
 	n.members(ids...)
 	n.settle()
@@ -124,18 +129,16 @@ func (n *network) members(ids ...string) {
 // settle waits until no shard is on its way.
 func (n *network) settle() {
 	n.t.Helper()
-	for range 3000 {
-		time.Sleep(20 * time.Millisecond)
-		all := true
+	time.Sleep(20 * time.Millisecond) // the nodes act on the newest member list
+	testkit.Must(n.t, testkit.Poll(time.Minute, func() error {
 		for id, p := range n.nodes {
-			all = all && (!n.Up(id) || p.Cluster().Status().Settled)
+			if n.Up(id) && !p.Cluster().Status().Settled {
+				return fmt.Errorf("%s has not settled", id)
+			}
 		}
-		if all {
-			synctest.Wait()
-			return
-		}
-	}
-	n.t.Fatal("never settled")
+		return nil
+	}))
+	synctest.Wait()
 }
 
 // kill ends a process as far as others can tell.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -14,6 +15,7 @@ import (
 // A user's owner dies, and it was also the gateway of the user's device. The device goes offline after the grace
 // period, although no node knows where it was connected. A device connected elsewhere stays online.
 func TestDevicesOfADeadOwnerGoOfflineAfterTheGrace(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		ghost, alive, early := n.userOn("n1", "ghost"), n.userOn("n1", "alive"), n.userOn("n1", "early")
@@ -45,6 +47,7 @@ func TestDevicesOfADeadOwnerGoOfflineAfterTheGrace(t *testing.T) {
 
 // A partition heals and the handover is slow. Users who were connected throughout are never shown as offline.
 func TestSlowHealingOfAPartitionEndsNoLiveSession(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		rest := []topology.Member{nodes[0].self, nodes[1].self}
@@ -92,6 +95,7 @@ func TestSlowHealingOfAPartitionEndsNoLiveSession(t *testing.T) {
 // A partition heals, but one side keeps suspecting the other and hands nothing over for a minute. Its writes still
 // reach the other side.
 func TestFlappingAfterAPartitionStillMergesBothSides(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n1", "split")
@@ -124,6 +128,7 @@ func TestFlappingAfterAPartitionStillMergesBothSides(t *testing.T) {
 
 // A node hands its users over and dies before their watchers get its request to register again.
 func TestWatchersRecoverIfALeavingNodesReleaseIsLost(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")

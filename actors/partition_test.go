@@ -38,6 +38,7 @@ func (n *network) mend(nodes []*peerNode) {
 
 // During a partition a user unblocks somebody on one side and later blocks them again on the other. The block stays.
 func TestLastBlockWinsAfterAPartition(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		for _, owner := range testkit.Cases("n1", "n3") {
@@ -67,6 +68,7 @@ func TestLastBlockWinsAfterAPartition(t *testing.T) {
 
 // A device publishes at a gateway that is cut off, then moves to another and publishes its earlier state again.
 func TestLastDeviceStateWinsAfterAPartition(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		for _, owner := range testkit.Cases("n1", "n3") {

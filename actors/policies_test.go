@@ -29,6 +29,7 @@ func numbered(n int) (t presence.TenantID) {
 
 // A node that joins learns every policy, however large they are together.
 func TestJoiningNodeLearnsManyLargePolicies(t *testing.T) {
+	testkit.Slow(t)
 	tenants := testkit.Size(1000, 150)
 	inNetwork(t, func(t *testing.T, n *network) {
 		store := storetest.New(1, time.Now)

@@ -33,6 +33,7 @@ func (p *peerNode) setPrivate(t presence.TenantID) {
 // A node that lacks the policies is not ready, and hides users from other tenants. Nothing is hidden within a tenant.
 // Once it has the policies, it decides again for all watchers.
 func TestUsersAreHiddenUntilPoliciesAreKnown(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		first := n.add("n1", 1, nil)
 		n.members("n1")
@@ -90,6 +91,7 @@ func TestUsersAreHiddenUntilPoliciesAreKnown(t *testing.T) {
 // A live member that never sends its policies, as an older release may if they exceed one message, does not keep others
 // unready forever. Users with an unknown policy stay hidden.
 func TestSilentMemberDoesNotKeepOthersFromServing(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		n.add("n1", 1, nil)
 		n.members("n1")
@@ -112,6 +114,7 @@ func TestSilentMemberDoesNotKeepOthersFromServing(t *testing.T) {
 // All nodes restart in any order, one of them with an outdated policy. No viewer sees a user whom the newer policy
 // hides.
 func TestWholeClusterRestartsWithAMissedPolicy(t *testing.T) {
+	testkit.Slow(t)
 	for _, order := range testkit.Cases([]string{"n1", "n2", "n3"}, []string{"n3", "n1", "n2"}, []string{"n3", "n2", "n1"}) {
 		inNetwork(t, func(t *testing.T, n *network) {
 			nodes := n.start(3)
@@ -164,6 +167,7 @@ func (n *network) hides(u presence.UserID, at []string) {
 // Restarting the nodes one by one hides nobody from anybody, in the tenant or
 // outside.
 func TestRollingRestartHidesNobody(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u, ids := n.userOn("n1", "pub"), []string{"n1", "n2", "n3"}

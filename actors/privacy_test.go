@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -13,12 +14,7 @@ import (
 // privately runs f on three nodes of this release. set changes the home tenant's rules.
 func privately(t *testing.T, f func(t *testing.T, n *network, nodes []*peerNode, set func(optIn, mutual bool))) {
 	inNetwork(t, func(t *testing.T, n *network) {
-		nodes := n.start(3)
-		for _, p := range nodes {
-			p.self.Protocol = cluster.DirectoryProtocol
-		}
-		n.members("n1", "n2", "n3")
-		n.settle()
+		nodes := n.startSpeaking(3, cluster.DirectoryProtocol)
 		f(t, n, nodes, func(optIn, mutual bool) {
 			t.Helper()
 			p := presence.DefaultPolicy(home)
@@ -56,6 +52,7 @@ func (p *peerNode) shows(d *device, viewer, u presence.UserID, want presence.Ava
 }
 
 func TestOptInShowsOnlyThoseWhoAgreed(t *testing.T) {
+	testkit.Slow(t)
 	privately(t, func(t *testing.T, n *network, nodes []*peerNode, set func(optIn, mutual bool)) {
 		u, never, app := n.userOn("n2", "pub"), n.userOn("n2", "never"), presence.UserID{Tenant: home, MRI: "28:board"}
 		at := nodes[2]
@@ -100,6 +97,7 @@ func TestOptInShowsOnlyThoseWhoAgreed(t *testing.T) {
 }
 
 func TestWhoHidesSeesNobody(t *testing.T) {
+	testkit.Slow(t)
 	privately(t, func(t *testing.T, n *network, nodes []*peerNode, set func(optIn, mutual bool)) {
 		u, viewer, at := n.userOn("n1", "pub"), n.userOn("n2", "viewer"), nodes[2]
 		nodes[0].publish(u, nodes[0].busy())
@@ -159,6 +157,7 @@ func TestWhoHidesSeesNobody(t *testing.T) {
 
 // Plans and working hours take effect by themselves, also at the user's next owner after a failure.
 func TestPlansAndHoursOutliveTheirOwner(t *testing.T) {
+	testkit.Slow(t)
 	privately(t, func(t *testing.T, n *network, nodes []*peerNode, _ func(optIn, mutual bool)) {
 		u, at := n.userOn("n2", "pub"), nodes[2]
 		start := time.Now().Truncate(time.Minute).Add(time.Minute).UTC()

@@ -32,6 +32,7 @@ func manyBlocks(u presence.UserID, count int) persistence.Commit {
 // A block list that predates the limit and exceeds one message can be read through every node, moves, and does not
 // hinder publishes. It can shrink but not grow.
 func TestLongBlockListKeepsWorking(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	const count = 25_000
 	inNetwork(t, func(t *testing.T, n *network) {

@@ -12,6 +12,7 @@ import (
 	"rollcall/actors/internal/user"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -195,6 +196,7 @@ func TestReloadWithAFullQueueLosesNoPolicyChangeOrStoreAnswer(t *testing.T) {
 // More endpoints wait for a publisher to load than its queue holds. All get its state, including those whose
 // registration was dropped.
 func TestAllWatchersOfALoadingUserGetItsState(t *testing.T) {
+	testkit.Slow(t)
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		s := refusing(w, m)
 		const crowd = max(user.MaxWaiting, endpoint.RelaySize) + 50
@@ -318,6 +320,7 @@ func TestRepeatedPublishWaitsForTheCommit(t *testing.T) {
 
 // A call ended while the user had no active actor. The first reader gets the current state, once.
 func TestFirstReadAfterLoadingIsCurrent(t *testing.T) {
+	testkit.Slow(t)
 	ticking(t, lifeTick, func(t *testing.T, w *world, m *memoryStore) {
 		m.stores(t, alice, w.busy())
 		m.stores(t, carol, w.busy())

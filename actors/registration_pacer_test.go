@@ -15,12 +15,7 @@ import (
 
 // measuring starts three nodes that answer barriers and know their round trips.
 func (n *network) measuring() []*peerNode {
-	nodes := []*peerNode{n.add("n1", 1, nil), n.add("n2", 1, nil), n.add("n3", 1, nil)}
-	for _, node := range nodes {
-		node.self.Protocol = ForwardProtocol
-	}
-	n.members("n1", "n2", "n3")
-	n.settle()
+	nodes := n.startSpeaking(3, ForwardProtocol)
 	for _, node := range nodes {
 		for range 2 {
 			node.Backlog(n.t.Context())
@@ -46,6 +41,7 @@ func (n *network) watchedByMany(count int) (nodes []*peerNode, u presence.UserID
 // After the loss of a node, endpoints register again at once with owners that keep up, and at the
 // least rate with one that is behind.
 func TestRegistrationsFollowTheOwnersBacklog(t *testing.T) {
+	testkit.Slow(t)
 	const endpoints = 4 * endpoint.MinRegistrationRate
 	for name, backlog := range map[string]time.Duration{"idle": 0, "behind": 300 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
@@ -83,6 +79,7 @@ func isBarrier(_, _ string, e *messages.Envelope) bool {
 
 // A change reaches its watchers although their turns to register again are many seconds away.
 func TestChangesOvertakeLostRegistrations(t *testing.T) {
+	testkit.Slow(t)
 	dead := func(n *network) { n.kill("n3"); n.members("n1", "n2") }
 	stories := map[string]func(n *network, nodes []*peerNode, u presence.UserID){
 		"after the death": func(n *network, nodes []*peerNode, u presence.UserID) {
@@ -134,6 +131,7 @@ func TestChangesOvertakeLostRegistrations(t *testing.T) {
 
 // An endpoint whose lost registrations wait can still watch somebody new.
 func TestNewWatchesDoNotWaitForLostOnes(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes, _, devices := n.watchedByMany(4 * endpoint.MinRegistrationRate)
 		other := n.userOn("n1", "other")

@@ -24,6 +24,7 @@ func note(text string) Publish {
 // An acknowledged write that no client repeats survives its owner's death, and a second death after the replicas are
 // repaired.
 func TestAcknowledgedWriteSurvivesTwoOwners(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -61,6 +62,7 @@ func TestAcknowledgedWriteSurvivesTwoOwners(t *testing.T) {
 // A gateway that cannot reach the owner does not wait for gossip. Another replica serves the user and later hands its
 // changes back.
 func TestReplicaServesWhileTheOwnerIsUnreachable(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.userOn("n2", "pub")
@@ -112,6 +114,7 @@ func TestReplicaServesWhileTheOwnerIsUnreachable(t *testing.T) {
 
 // Both sides of a partition accept writes, and afterwards every node has them all.
 func TestWritesOnBothSidesOfAPartitionAreMerged(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		for _, owner := range testkit.Cases("n1", "n3") {
@@ -262,6 +265,7 @@ func wantCode(t *testing.T, err error, code string) {
 
 // An endpoint whose client has moved on unnoticed does not repeat its old state when the owner dies.
 func TestAbandonedEndpointDoesNotRestoreItsOldState(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		n.losing(func(_, _ string, e *messages.Envelope) bool {

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"rollcall/actors/internal/endpoint"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 )
 
 // Losses come in bursts when nodes are overloaded, and their repair must not add to the load with each.
 func TestManyLossesAreRepairedOnce(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(2)
 		u := n.userOn("n2", "pub")

@@ -6,12 +6,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
 // A user's last-seen time is shown after they leave, survives a restart, and disappears for everybody when they opt
 // out.
 func TestLastSeenSurvivesARestartAndCanBeHidden(t *testing.T) {
+	testkit.Slow(t)
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		watcher := w.connect(alice, "desk")
 		watcher.add(bob)

@@ -9,6 +9,7 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/subscription"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -45,6 +46,7 @@ func subscriptionTo(id string, targets ...presence.UserID) presence.Element {
 
 // A subscription is hosted by whichever node owns the user who created it.
 func TestSubscriptionFollowsItsOwner(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		var at [3]hosted
@@ -110,13 +112,9 @@ func TestSubscriptionFollowsItsOwner(t *testing.T) {
 // A node that takes a subscription over learns the receiver's known states. It waits no longer than ReleaseTime for a
 // silent member.
 func TestSubscriptionIsReleasedByTheOthers(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
-		nodes := n.start(3)
-		for _, p := range nodes {
-			p.self.Protocol = env.AfterFirstRelease
-		}
-		n.members("n1", "n2", "n3")
-		n.settle()
+		nodes := n.startSpeaking(3, env.AfterFirstRelease)
 		key := EndpointKey{User: n.userOn("n1", "maker"), ID: "one"}
 		if known := nodes[0].TakeOverSubscription(t.Context(), key); known != nil {
 			t.Errorf("nobody has told the receiver of %v", known)
@@ -144,12 +142,7 @@ func TestSubscriptionIsReleasedByTheOthers(t *testing.T) {
 // States that a client already has are not sent again, but newer ones are.
 func TestEndpointSkipsVersionsThatItsClientHas(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
-		nodes := n.start(2)
-		for _, p := range nodes {
-			p.self.Protocol = env.AfterFirstRelease
-		}
-		n.members("n1", "n2")
-		n.settle()
+		nodes := n.startSpeaking(2, env.AfterFirstRelease)
 		same, changed := n.userOn("n1", "same"), n.userOn("n2", "changed")
 		has := map[presence.UserID]presence.Version{}
 		for _, u := range []presence.UserID{same, changed} {

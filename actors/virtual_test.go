@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/trouter"
@@ -65,6 +66,7 @@ func (d *device) wants(u presence.UserID, a presence.Availability, act presence.
 const tickSlack = 2 * wheel.DefaultTick // the wheel is at most a tick late
 
 func TestFadeAndExpiryReachWatchers(t *testing.T) {
+	testkit.Slow(t)
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		d := w.connect(bob, "phone")
 		d.add(alice)
@@ -213,6 +215,7 @@ func TestFlappingIsPaced(t *testing.T) {
 }
 
 func TestUserPassivatesAndComesBack(t *testing.T) {
+	testkit.Slow(t)
 	ticking(t, lifeTick, func(t *testing.T, w *world, m *memoryStore) {
 		w.publish(alice, w.busy())
 		w.publish(carol, put(presence.PreferredKey, presence.Preferred{
@@ -241,6 +244,7 @@ func TestUserPassivatesAndComesBack(t *testing.T) {
 // An expired session stays ended when its user is loaded again. A session whose owner died gets a lease in which to
 // return.
 func TestOnlyUnendedLeasesGetAGrace(t *testing.T) {
+	testkit.Slow(t)
 	virtually(t, func(t *testing.T, w *world, m *memoryStore) {
 		d := w.connect(bob, "phone")
 		d.publishSession(1, presence.Busy, presence.ActInACall)
@@ -288,6 +292,7 @@ func (m *memoryStore) stored(u presence.UserID) *presence.Record {
 
 // A node that was down while a session ended announces it when it is woken.
 func TestWakeAnnouncesTimeDrivenChanges(t *testing.T) {
+	testkit.Slow(t)
 	ticking(t, lifeTick, func(t *testing.T, w *world, m *memoryStore) {
 		var r presence.Record
 		at := presence.Stamp{Version: presence.Version(time.Now().UnixMilli() << 16), Node: 1}

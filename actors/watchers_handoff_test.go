@@ -10,6 +10,7 @@ import (
 
 	"rollcall/actors/internal/interest"
 	"rollcall/actors/internal/user"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -65,6 +66,7 @@ func TestWatchersMoveWithTheirUser(t *testing.T) {
 
 // A change that pacing still holds back when its user moves reaches the watchers.
 func TestPacedChangeSurvivesAHandover(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		old := n.start(2)
 		n.add("n3", 1, nil)
@@ -87,6 +89,7 @@ func TestPacedChangeSurvivesAHandover(t *testing.T) {
 // During a cut the owner shows a user as offline whose device is on the other side. The watchers that
 // it takes over from that side afterwards must not be sent this state.
 func TestWatchersFromAcrossACutAreNotSentOffline(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.ownedBy([]string{"n1", "n2", "n3"}, []string{"n2", "n1"})

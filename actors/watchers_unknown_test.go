@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -31,6 +32,7 @@ next:
 // A node that missed a block owns the user again, and the replica that has the block does not answer. No viewer gets a
 // new state until the blocks are known. Existing watchers keep their last state.
 func TestUserIsHiddenUntilItsBlocksAreKnown(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.start(3)
 		u := n.ownedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n3"}, []string{"n1", "n2"})

@@ -29,12 +29,7 @@ type failover struct {
 
 func inFailover(t *testing.T, f func(s *failover)) {
 	inNetwork(t, func(t *testing.T, n *network) {
-		nodes := n.start(3)
-		for _, p := range nodes {
-			p.self.Protocol = cluster.StampedWrites
-		}
-		n.members("n1", "n2", "n3")
-		n.settle()
+		nodes := n.startSpeaking(3, cluster.StampedWrites)
 		s := &failover{network: n, old: nodes[0], live: nodes[1], user: n.userOn("n3", "writer")}
 		s.phone = s.live.connect(s.user, "phone")
 		wait(time.Second)
@@ -179,6 +174,7 @@ func (s *failover) bye() {
 // A delayed write replaces no later one, at the same owner or at its successor. The gateway that is still waiting for
 // it does not stamp it again.
 func TestDelayedWriteReplacesNoLaterOne(t *testing.T) {
+	testkit.Slow(t)
 	for _, name := range testkit.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
 		pair := staleWrites[name]
 		t.Run(name, func(t *testing.T) {
@@ -211,6 +207,7 @@ func TestDelayedWriteReplacesNoLaterOne(t *testing.T) {
 
 // A write that reaches an owner twice is acknowledged twice, and counts once.
 func TestRepeatedWriteIsAcknowledged(t *testing.T) {
+	testkit.Slow(t)
 	for _, name := range testkit.Cases(slices.Sorted(maps.Keys(staleWrites))...) {
 		pair := staleWrites[name]
 		t.Run(name, func(t *testing.T) {
@@ -238,6 +235,7 @@ func TestRepeatedWriteIsAcknowledged(t *testing.T) {
 
 // A gateway whose clock differs by more than the cluster makes up for loses no write.
 func TestWritesOfGatewaysWithWrongClocks(t *testing.T) {
+	testkit.Slow(t)
 	for _, off := range []time.Duration{-time.Hour, -3 * time.Second, 3 * time.Second, time.Hour} {
 		inFailover(t, func(s *failover) {
 			s.live.fast(home)
@@ -256,6 +254,7 @@ func TestWritesOfGatewaysWithWrongClocks(t *testing.T) {
 
 // Of several writers that expect the same version, exactly one succeeds, whatever their gateways know.
 func TestOwnerChecksIfMatch(t *testing.T) {
+	testkit.Slow(t)
 	inFailover(t, func(s *failover) {
 		for round := range 5 {
 			version := s.live.Policy(home).Version
@@ -285,6 +284,7 @@ func TestOwnerChecksIfMatch(t *testing.T) {
 }
 
 func TestDelayedRevocationReplacesNoLaterOne(t *testing.T) {
+	testkit.Slow(t)
 	inFailover(t, func(s *failover) {
 		s.live.revoke(bob, &messages.Revocation{})
 		wait(time.Second)
@@ -300,6 +300,7 @@ func TestDelayedRevocationReplacesNoLaterOne(t *testing.T) {
 
 // A request from the network may have waited through a stall until shortly after it.
 func TestWritesAreRefusedAfterAStall(t *testing.T) {
+	testkit.Slow(t)
 	inFailover(t, func(s *failover) {
 		remote := inbound.NewContext(context.Background(), inbound.Request{Remote: true})
 		s.must(s.live.Publish(remote, s.user, note("before")))
@@ -328,6 +329,7 @@ func (s *failover) helloOpenedEarlier(at *peerNode) (*device, error) {
 
 // Late messages about an older connection do not end the newer one, its session or its list.
 func TestOlderConnectionDoesNotEndTheNewerOne(t *testing.T) {
+	testkit.Slow(t)
 	for name, late := range map[string]func(s *failover){
 		"hello at another gateway": func(s *failover) { s.must(s.helloOpenedEarlier(s.old)) },
 		"hello at the same gateway": func(s *failover) {
@@ -364,6 +366,7 @@ func TestOlderConnectionDoesNotEndTheNewerOne(t *testing.T) {
 // A gateway that has not noticed that its device has left does not bring back the session after the
 // device has signed out elsewhere.
 func TestSignOutIsNotUndoneByAnOldGateway(t *testing.T) {
+	testkit.Slow(t)
 	inFailover(t, func(s *failover) {
 		s.phone.publishSession(1, presence.Busy, presence.ActInACall)
 		s.old.publish(s.user, clearOf(presence.SessionKey("phone")))
@@ -376,6 +379,7 @@ func TestSignOutIsNotUndoneByAnOldGateway(t *testing.T) {
 
 // A bye is answered only when it is stored.
 func TestByeThatIsNotStoredFails(t *testing.T) {
+	testkit.Slow(t)
 	inFailover(t, func(s *failover) {
 		s.losing(func(_, to string, _ *messages.Envelope) bool { return to == "n3" })
 		s.must(nil, s.phone.link.Bye(9))
@@ -391,6 +395,7 @@ func TestByeThatIsNotStoredFails(t *testing.T) {
 // Of two different writes with the same time, as those of one batch, the second is not taken for a
 // repetition of the first.
 func TestDifferentWritesWithTheSameTimeAreNotTakenForRepeats(t *testing.T) {
+	testkit.Slow(t)
 	subscribe := func(ctx context.Context, s *failover) {
 		s.must(s.live.Subscribe(ctx, s.user, subscriptionTo("one", bob)))
 	}
@@ -464,6 +469,7 @@ func TestDatedWatchAtAnotherGateway(t *testing.T) {
 // A gateway of an earlier release with a slow clock makes a new connection look older than the one
 // before. The device's own publish shows where it is, so its renewals count.
 func TestPublishMovesTheDeviceToAGatewayWithASlowClock(t *testing.T) {
+	testkit.Slow(t)
 	inFailover(t, func(s *failover) {
 		s.phone.link.Closed()
 		d, err := s.helloOpenedEarlier(s.old)

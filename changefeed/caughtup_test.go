@@ -3,10 +3,13 @@ package changefeed
 import (
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // A follower that has received no change yet still has a position, from which any node can continue.
 func TestFollowerHasAPositionBeforeItsFirstChange(t *testing.T) {
+	testkit.Slow(t)
 	for _, nodes := range []int{3, 5} { // with 3 nodes every log covers all users; with 5 none does
 		inFeedNet(t, nodes, func(n *feedNet) {
 			time.Sleep(2 * time.Minute) // the nodes compare their logs

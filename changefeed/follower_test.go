@@ -20,6 +20,7 @@ import (
 // A reader at any node gets every change of every user.
 func TestFeedOfFiveNodes(t *testing.T) { readEverywhere(t, 5) }
 func TestFeedOfTwentyNodes(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	readEverywhere(t, 20)
 }
@@ -50,6 +51,7 @@ var feedLogSeed = flag.Uint64("feedlogs.seed", 1, "the seed of TestFeedIsComplet
 
 // Nodes join, leave and fail, one at a time. A reader that moves between nodes with its token gets every change.
 func TestFeedIsCompleteThroughMembershipChanges(t *testing.T) {
+	testkit.Slow(t)
 	playFeed(t, *feedLogSeed, testkit.Size(120, 30))
 }
 
@@ -236,6 +238,7 @@ func TestPositionInAnUnknownLogRepeatsOrResyncs(t *testing.T) {
 
 // A cluster that grows beyond three nodes and shrinks again loses no reader.
 func TestFeedOfAClusterThatGrowsAndShrinks(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	inFeedNet(t, 3, func(n *feedNet) {
 		users := usersOf(30)
@@ -344,6 +347,7 @@ func TestFeedWhileANodeLeaves(t *testing.T) {
 
 // Followers that wait for a change do not hold up the others.
 func TestManyFollowersOfSeveralNodes(t *testing.T) {
+	testkit.Slow(t)
 	inFeedNet(t, 4, func(n *feedNet) {
 		var reading sync.WaitGroup
 		readers := make([]*feedTale, testkit.Size(maxReads+16, 8))

@@ -18,6 +18,7 @@ import (
 	"rollcall/actors"
 	"rollcall/actors/testnet"
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/replication"
@@ -154,18 +155,16 @@ func (n *feedNet) members(leaving string) {
 // settle waits until no shard is being handed off.
 func (n *feedNet) settle() {
 	n.t.Helper()
-	for range 3000 {
-		time.Sleep(20 * time.Millisecond)
-		all := true
+	time.Sleep(20 * time.Millisecond) // the nodes act on the newest member list
+	testkit.Must(n.t, testkit.Poll(time.Minute, func() error {
 		for id, p := range n.feeds {
-			all = all && (!n.Up(id) || p.Cluster().Status().Settled)
+			if n.Up(id) && !p.Cluster().Status().Settled {
+				return fmt.Errorf("%s has not settled", id)
+			}
 		}
-		if all {
-			synctest.Wait()
-			return
-		}
-	}
-	n.t.Fatal("never settled")
+		return nil
+	}))
+	synctest.Wait()
 }
 
 // agree gives all live nodes the same member list, and waits until no shard is being handed off.

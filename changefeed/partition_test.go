@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -21,6 +22,7 @@ const (
 // Five nodes are partitioned three against two. Users write on both sides and while the partition heals. A reader at
 // any node soon has all changes, although it reads replicas' logs.
 func TestFeedCatchesUpAfterAPartition(t *testing.T) {
+	testkit.Slow(t)
 	inFeedNet(t, 5, (*feedNet).playPartition)
 }
 

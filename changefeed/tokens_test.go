@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 )
 
 // A polling reader moves to a new owner's log after catchUpTime, as a live follower does.
 func TestPollingReaderFollowsTheOwners(t *testing.T) {
+	testkit.Slow(t)
 	inFeedNet(t, 5, func(n *feedNet) {
 		r := n.reader(FromStart)
 		reads := func(p *feedNode) bool {

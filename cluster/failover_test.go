@@ -203,9 +203,7 @@ func TestThirdNodeRelaysBetweenDisconnectedNodes(t *testing.T) {
 func TestOneWayCutIsTreatedLikeAFullCut(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, _, c := three(w)
-		w.mu.Lock()
-		w.cut[[2]string{"a", "c"}] = true
-		w.mu.Unlock()
+		w.cut("a", "c", true)
 		w.everybody(a, 700*time.Millisecond)
 		w.everybody(c, 700*time.Millisecond)
 		changes := a.changes(time.Minute)

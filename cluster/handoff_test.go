@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -159,6 +160,7 @@ func TestRelayedCallOutlivesTheOldOwner(t *testing.T) {
 
 // An owner that does not answer does not delay handoffs to other members.
 func TestHungOwnerDelaysNobodyElse(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
 		w.members("a", "a")
@@ -235,6 +237,7 @@ func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
 // A shard's users go to the member that owns it when they are sent. The member that received HandoffBegin may not know
 // yet that it has lost the shard, and must not serve it without those users.
 func TestHandoverToAFormerOwnerIsNotEnded(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, c := w.add("a", 1), w.add("b", 1), w.add("c", 1)
 		two := topology.NewTable(0, []topology.Member{a.self, b.self})

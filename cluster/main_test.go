@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"flag"
 	"fmt"
 	"log/slog"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -16,6 +18,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if flag.Parse(); flag.Lookup("test.bench").Value.String() == "" {
+		debug.SetGCPercent(400) // each node allocates tens of thousands of maps, which every collection would scan
+	}
 	goleak.VerifyTestMain(m)
 }
 

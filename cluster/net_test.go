@@ -1,8 +1,8 @@
 package cluster
 
 import (
+	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -16,28 +16,29 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/memnet"
 	"rollcall/messages"
 	"rollcall/wheel"
 )
 
 // network connects nodes within one process. Messages are copied, keep their order between two nodes, and take 1 ms.
 type network struct {
+	wires memnet.Net[posted]
 	t     *testing.T
 	mu    sync.Mutex
 	nodes map[string]*testNode
 	all   []*testNode // includes the nodes that were replaced
-	dead  map[*testNode]bool
-	cut   map[[2]string]bool
-	deaf  bool // if set, no node suspects another
+	deaf  bool        // if set, no node suspects another
 
 	stored map[Address]map[uint64]bool // publish numbers that any node has stored; all nodes can read them
 	rested map[Address]map[uint64]bool // publish numbers that actors knew when they passivated
 	wg     sync.WaitGroup
-	done   chan struct{}
 
 	number atomic.Uint64
-	random *rand.Rand // nil: every message takes a millisecond
 }
+
+const latency = time.Millisecond
 
 type testNode struct {
 	*Node
@@ -45,6 +46,7 @@ type testNode struct {
 	wheel *wheel.Wheel
 	self  topology.Member
 	pipes map[string]*pipe
+	dead  atomic.Bool
 
 	mu        sync.Mutex
 	told      []Change
@@ -75,14 +77,15 @@ func (r replicas) MarkOutOfSync(...uint16) {
 // inNetwork runs f with nodes in virtual time.
 func inNetwork(t *testing.T, f func(t *testing.T, w *network)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &network{t: t, nodes: map[string]*testNode{}, cut: map[[2]string]bool{}, dead: map[*testNode]bool{}, done: make(chan struct{})}
+		w := &network{t: t, nodes: map[string]*testNode{}}
 		w.stored, w.rested = map[Address]map[uint64]bool{}, map[Address]map[uint64]bool{}
+		w.wires.Delay(func(_, _ string) time.Duration { return latency })
 		f(t, w)
 		for _, n := range w.all {
 			n.Close()
 			n.wheel.Close()
 		}
-		close(w.done)
+		w.wires.Close()
 		w.wg.Wait()
 		time.Sleep(3 * time.Second) // protoactor's throttle ends
 	})
@@ -118,8 +121,16 @@ func (w *network) add(id string, incarnation uint64) *testNode {
 	w.nodes[id] = n
 	w.all = append(w.all, n)
 	w.mu.Unlock()
+	w.wires.Attach(id, n.arrive)
 	n.Connect(n)
 	return n
+}
+
+// node returns the newest process with an id.
+func (w *network) node(id string) *testNode {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.nodes[id]
 }
 
 // members gives the nodes named in to a member list. A trailing minus marks a member as leaving.
@@ -139,42 +150,50 @@ func (w *network) members(to string, ids ...string) {
 
 // kill simulates a crash: from now on none of the node's messages arrives.
 func (w *network) kill(n *testNode) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.dead[n] = true
+	n.dead.Store(true)
+	if w.node(n.ID) == n {
+		w.wires.Detach(n.ID)
+	}
 }
+
+// cut cuts or restores one direction. Like a real outbox, a pipe keeps its messages for a while.
+func (w *network) cut(from, to string, apart bool) { w.wires.Set(memnet.Hold, from, to, apart) }
 
 // part cuts or restores the connection between two nodes.
 func (w *network) part(a, b string, apart bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.cut[[2]string{a, b}], w.cut[[2]string{b, a}] = apart, apart
+	w.cut(a, b, apart)
+	w.cut(b, a, apart)
+}
+
+func (n *testNode) unsettled() error {
+	if n.Status().Settled {
+		return nil
+	}
+	return errors.New(n.ID + " has not settled")
 }
 
 // settled waits until no node has anything to hand over or to wait for.
 func (w *network) settled(ids ...string) {
 	w.t.Helper()
-	deadline := time.Now().Add(2 * time.Minute)
-	for {
-		ok := true
+	err := testkit.Poll(2*time.Minute, func() error {
 		for _, id := range ids {
-			ok = ok && w.nodes[id].Status().Settled
-		}
-		if ok {
-			synctest.Wait() // a node serves a shard before it announces that
-			return
-		}
-		if time.Now().After(deadline) {
-			for _, id := range ids {
-				n := w.nodes[id]
-				for to, p := range n.pipes {
-					w.t.Logf("%s>%s: %d queued", id, to, len(p.queue))
-				}
-				w.t.Logf("%s: %+v, epoch %d, waiting %d, relayed %v, resent %v, misrouted %v, dropped %v", id, n.shards.status(),
-					n.Table().Epoch, n.Waiting(), counter(n.metrics.relayed), counter(n.metrics.resent), counter(n.metrics.misrouted), counter(n.metrics.dropped))
+			if err := w.nodes[id].unsettled(); err != nil {
+				return err
 			}
-			w.t.Fatal("never settled")
 		}
-		time.Sleep(10 * time.Millisecond)
+		return nil
+	})
+	if err != nil {
+		for _, id := range ids {
+			n := w.nodes[id]
+			for to, p := range n.pipes {
+				w.t.Logf("%s>%s: %d queued", id, to, p.Queued())
+			}
+			w.t.Logf("%s: %+v, epoch %d, waiting %d, relayed %v, resent %v, misrouted %v, dropped %v", id, n.shards.status(),
+				n.Table().Epoch, n.Waiting(), counter(n.metrics.relayed), counter(n.metrics.resent), counter(n.metrics.misrouted), counter(n.metrics.dropped))
+		}
+		w.t.Fatal(err)
 	}
+	time.Sleep(latency) // a node serves a shard before it announces that
+	synctest.Wait()
 }

@@ -155,14 +155,12 @@ func BenchmarkTell(b *testing.B) {
 	b.ReportAllocs()
 	sent := int64(0)
 	for b.Loop() {
-		for n.Tell(addrs[int(sent)%users], msg) != nil {
-			time.Sleep(time.Millisecond)
+		if to := addrs[int(sent)%users]; n.Tell(to, msg) != nil {
+			testkit.Await(b, func() error { return n.Tell(to, msg) })
 		}
 		sent++
 	}
-	for done.Load() < sent {
-		time.Sleep(time.Millisecond)
-	}
+	testkit.Eventually(b, "every message is handled", func() bool { return done.Load() >= sent })
 }
 
 func BenchmarkRequest(b *testing.B) {
@@ -182,6 +180,7 @@ func BenchmarkRequest(b *testing.B) {
 
 // This covers calls made before, during and after Close.
 func TestEveryAskIsAnsweredOnceWhileTheNodeCloses(t *testing.T) {
+	testkit.Slow(t)
 	for range 5 {
 		w := wheel.New(time.Millisecond, 256)
 		w.Start(t.Context())

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/memnet"
 	"rollcall/messages"
 )
 
@@ -44,20 +46,24 @@ func (n *testNode) post(to string, e *messages.Envelope) error {
 	if err := errors.Join(err, sent.UnmarshalVT(wire)); err != nil {
 		n.net.t.Error(err)
 	}
-	p.queue <- &posted{sent, time.Now()}
+	p.ask()
+	p.Send(posted{sent, p})
 	return nil
 }
 
 type posted struct {
 	*messages.Envelope
-	at time.Time
+	pipe *pipe
 }
+
+// giveUp is how long a message waits for a connection, or for its receiver to know the sender.
+const giveUp = 15 * time.Second
 
 // pipe is a fake outbox for one peer process. When the peer is dropped, queued messages are returned to the node.
 type pipe struct {
-	to    topology.Member
-	queue chan *posted
-	end   chan struct{}
+	*memnet.Conn[posted]
+	from *testNode
+	to   topology.Member
 
 	mu     sync.Mutex
 	asked  time.Time // start of the current wait for an acknowledgement
@@ -75,8 +81,7 @@ func (n *testNode) know(list []topology.Member) {
 		}
 		p := n.pipes[m.ID]
 		if p == nil || p.to.Incarnation != m.Incarnation {
-			p = &pipe{to: m, queue: make(chan *posted, 100_000), end: make(chan struct{})}
-			n.net.wg.Go(func() { n.carry(p) })
+			p = &pipe{Conn: n.net.wires.Open(memnet.Dial{From: n.ID, To: m.ID, Patience: giveUp}), from: n, to: m}
 			n.net.wg.Go(func() { n.listen(p) })
 		}
 		now[m.ID] = p
@@ -89,85 +94,54 @@ func (n *testNode) know(list []topology.Member) {
 	n.pipes = now
 	n.mu.Unlock()
 	for _, p := range ended {
-		close(p.end)
-		for len(p.queue) > 0 {
-			select {
-			case e := <-p.queue:
-				n.Undelivered(p.to.ID, e.Routed)
-			default:
-			}
+		for _, e := range p.Close() {
+			n.Undelivered(p.to.ID, e.Routed)
 		}
 	}
 	n.SetMembers(list)
 }
 
-func (n *testNode) carry(p *pipe) {
-	for {
+// arrive receives a message. Like a real peer, the node waits a while if it does not know the sender yet.
+func (n *testNode) arrive(from string, e posted) {
+	p, lost := e.pipe, false
+	err := testkit.Poll(giveUp, func() error {
 		select {
-		case e := <-p.queue:
-			p.ask(time.Now())
-			time.Sleep(time.Until(e.at.Add(n.net.latency())))
-			peer := n.net.meet(n, p)
-			if peer == nil {
-				continue
-			}
-			e.Sent = uint64(time.Now().UnixMilli()) - e.Sent
-			peer.Receive(n.ID, e.Envelope)
-			if n.net.reaches(p.to.ID, n.ID) {
-				p.answered()
-			}
-		case <-p.end:
-			return
-		case <-n.net.done:
-			return
+		case <-p.Done():
+			lost = true
+		default:
+			lost = p.from.dead.Load() || p.peer() != n
 		}
+		if m, ok := n.Table().Member(from); lost || ok && m.Incarnation == p.from.self.Incarnation && p.open(from, n.ID) {
+			return nil
+		}
+		return errNoPeer
+	})
+	if lost || err != nil {
+		return
+	}
+	e.Sent = uint64(time.Now().UnixMilli()) - e.Sent
+	n.Receive(from, e.Envelope)
+	if p.open(n.ID, from) {
+		p.answered()
 	}
 }
 
-// meet returns the node at the end of a pipe, or nil if the message is lost. Like a real peer, it waits a while if that
-// node does not know the sender yet.
-func (w *network) meet(n *testNode, p *pipe) *testNode {
-	for deadline := time.Now().Add(15 * time.Second); time.Now().Before(deadline); time.Sleep(2 * time.Millisecond) {
-		w.mu.Lock()
-		peer, cut := w.nodes[p.to.ID], w.cut[[2]string{n.ID, p.to.ID}]
-		dead := w.dead[n] || peer == nil || w.dead[peer] || peer.self.Incarnation != p.to.Incarnation
-		w.mu.Unlock()
-		if dead {
-			return nil
-		}
-		select {
-		case <-p.end:
-			return nil
-		case <-w.done:
-			return nil
-		default:
-		}
-		if m, ok := peer.Table().Member(n.ID); ok && m.Incarnation == n.self.Incarnation && !cut {
-			return peer
-		}
+// peer returns the process at the end of the pipe, or nil if it is dead.
+func (p *pipe) peer() *testNode {
+	if n := p.from.net.node(p.to.ID); n != nil && !n.dead.Load() && n.self.Incarnation == p.to.Incarnation {
+		return n
 	}
 	return nil
 }
 
-func (w *network) latency() time.Duration {
-	if w.random == nil {
-		return time.Millisecond
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	d := time.Duration(w.random.IntN(2000)) * time.Microsecond
-	if w.random.IntN(50) == 0 {
-		d += time.Duration(w.random.IntN(100)) * time.Millisecond
-	}
-	return d
-}
+func (p *pipe) open(from, to string) bool { return !p.from.net.wires.Has(memnet.Hold, from, to) }
 
 // ask records that an acknowledgement is due.
-func (p *pipe) ask(now time.Time) {
+func (p *pipe) ask() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.asked.IsZero() {
-		p.asked = now
+		p.asked = time.Now()
 	}
 }
 
@@ -175,6 +149,9 @@ func (p *pipe) answered() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.asked, p.proven = time.Time{}, true
+	if p.Queued() > 0 {
+		p.asked = time.Now()
+	}
 }
 
 // silent reports whether the peer's acknowledgement is overdue.
@@ -186,41 +163,34 @@ func (p *pipe) silent(now time.Time) bool {
 
 // listen suspects a dead or silent peer until it answers again, as the real outbox does.
 func (n *testNode) listen(p *pipe) {
+	const every = 20 * time.Millisecond
 	suspected := false
-	for tick := time.NewTicker(20 * time.Millisecond); ; {
+	var changed <-chan struct{} // replaces the ticks while all is well, since thousands of them would find nothing
+	for tick := time.NewTimer(every); ; {
 		select {
 		case <-tick.C:
-		case <-p.end:
-			if suspected {
+		case <-changed:
+			changed = nil
+			tick.Reset(every)
+			continue
+		case <-p.Done():
+			if suspected && !n.closed.Load() {
 				n.Suspect(p.to.ID, false)
 			}
 			return
-		case <-n.net.done:
-			return
 		}
-		alive, there, back := n.net.sees(n, p)
-		if alive && there && back {
+		next := n.net.wires.Changed()
+		alive, open := p.peer() != nil, p.open(n.ID, p.to.ID) && p.open(p.to.ID, n.ID)
+		if alive && open {
 			p.answered() // the queued messages count as in transit
+			changed = next
+		} else {
+			tick.Reset(every)
 		}
-		is := !alive || suspected && !(there && back) || p.silent(time.Now())
+		is := !alive || suspected && !open || p.silent(time.Now())
 		if is != suspected && !n.net.deaf {
 			suspected = is
 			n.Suspect(p.to.ID, is)
 		}
 	}
-}
-
-// sees reports whether the process at the end of a pipe is alive, and which directions are open.
-func (w *network) sees(n *testNode, p *pipe) (alive, there, back bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	peer := w.nodes[p.to.ID]
-	alive = peer != nil && !w.dead[peer] && peer.self.Incarnation == p.to.Incarnation
-	return alive, !w.cut[[2]string{n.ID, p.to.ID}], !w.cut[[2]string{p.to.ID, n.ID}]
-}
-
-func (w *network) reaches(from, to string) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return !w.cut[[2]string{from, to}]
 }

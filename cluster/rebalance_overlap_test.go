@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -29,12 +30,13 @@ func (w *network) leaveWithLaggingMember() (a, c *testNode, u presence.UserID) {
 // A member with an older table waits for the leaving node to hand a shard over. If that node
 // gave the shard to another member and exited, the first would serve it without its users.
 func TestLeavingNodeWaitsForALaggingMember(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, c, u := w.leaveWithLaggingMember()
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			for !a.Status().Settled {
-				time.Sleep(10 * time.Millisecond)
+			if err := testkit.Poll(time.Minute, a.unsettled); err != nil {
+				t.Error(err)
 			}
 			w.kill(a)
 		})
@@ -52,6 +54,7 @@ func TestLeavingNodeWaitsForALaggingMember(t *testing.T) {
 }
 
 func TestMemberThatNeverAgreesOnlyDelaysAHandoff(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, _, _ := w.leaveWithLaggingMember()
 		time.Sleep(agreementTime + time.Second)
@@ -98,7 +101,7 @@ func TestNodeIsNotSettledBeforeItsLastHandoffEnds(t *testing.T) {
 		a, b := w.add("a", 1), w.add("b", 1)
 		w.members("a", "a")
 		w.members("a b", "a-", "b")
-		for !a.Status().Settled {
+		for !a.Status().Settled { // samples more often than a message travels, which testkit.Poll does not
 			time.Sleep(300 * time.Microsecond)
 		}
 		if s := b.Status(); s.Served != shard.Count {

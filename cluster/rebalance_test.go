@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -80,6 +81,7 @@ func (w *network) sum(t *testing.T, through string) (sum int) {
 }
 
 func TestJoinAndLeaveMoveUsersWithoutAGap(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, w *network) {
 		w.add("a", 1)
 		w.add("b", 1)
@@ -178,6 +180,7 @@ func TestCallsToADeadOwnerGoToTheNext(t *testing.T) {
 
 // Both sides of a partition serve all users. After it heals nothing is lost, and one node serves each user.
 func TestPartitionHeals(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, w *network) {
 		for _, id := range []string{"a", "b", "c"} {
 			w.add(id, 1)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -55,7 +56,7 @@ func stories(t *testing.T, calm bool, events int) {
 		}
 		t.Run("ROLLCALL_SEED="+strconv.FormatUint(seed, 10), func(t *testing.T) {
 			inNetwork(t, func(t *testing.T, w *network) {
-				w.random = rand.New(rand.NewPCG(seed, 2))
+				w.wires.Delay(randomLatency(rand.New(rand.NewPCG(seed, 2))))
 				s := &story{
 					network: w, calm: calm, r: rand.New(rand.NewPCG(seed, 1)), over: make(chan struct{}),
 					truth: map[string]topology.Member{}, unseen: map[[2]string]bool{},
@@ -70,13 +71,32 @@ func stories(t *testing.T, calm bool, events int) {
 	}
 }
 
+func randomLatency(r *rand.Rand) func(from, to string) time.Duration {
+	var mu sync.Mutex
+	return func(_, _ string) time.Duration {
+		mu.Lock()
+		defer mu.Unlock()
+		d := time.Duration(r.IntN(2000)) * time.Microsecond
+		if r.IntN(50) == 0 {
+			d += time.Duration(r.IntN(100)) * time.Millisecond
+		}
+		return d
+	}
+}
+
 // Nodes join and leave, also two at once and before the last change has settled. One node serves each shard at all
 // times, and nothing is lost.
-func TestRandomJoinsAndLeavesLoseNothing(t *testing.T) { stories(t, true, 12) }
+func TestRandomJoinsAndLeavesLoseNothing(t *testing.T) {
+	testkit.Slow(t)
+	stories(t, true, 12)
+}
 
 // Nodes are killed, restarted, falsely declared dead, paused and cut off in one or both directions, and they join and
 // leave. In the end all agree, and no acknowledged write is missing.
-func TestRandomFaultsLoseNothing(t *testing.T) { stories(t, false, 25) }
+func TestRandomFaultsLoseNothing(t *testing.T) {
+	testkit.Slow(t)
+	stories(t, false, 25)
+}
 
 func (s *story) run(events int) {
 	for _, id := range []string{"a", "b", "c"} {
@@ -161,10 +181,8 @@ func (s *story) cutOff(one string, others ...string) {
 		}
 	}
 	set := func(cut bool) {
-		s.network.mu.Lock()
-		defer s.network.mu.Unlock()
 		for _, w := range ways {
-			s.cut[w] = cut
+			s.cut(w[0], w[1], cut)
 		}
 	}
 	back := time.Duration(s.r.IntN(4000)) * time.Millisecond
@@ -230,17 +248,7 @@ func (s *story) view(n *testNode) (list []topology.Member) {
 	return list
 }
 
-func (s *story) alive(n *testNode) bool {
-	s.network.mu.Lock()
-	defer s.network.mu.Unlock()
-	return !s.dead[n]
-}
-
-func (s *story) node(id string) *testNode {
-	s.network.mu.Lock()
-	defer s.network.mu.Unlock()
-	return s.nodes[id]
-}
+func (s *story) alive(n *testNode) bool { return !n.dead.Load() }
 
 // leave makes a node hand over its shards and exit. In a calm story it waits until the handoff is complete.
 func (s *story) leave(id string) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/cluster/flapping"
+	"rollcall/internal/testkit"
 	"rollcall/shard"
 )
 
@@ -30,6 +31,7 @@ func (n *testNode) changes(within time.Duration) (most int) {
 }
 
 func TestFlappingMemberMovesFewShards(t *testing.T) {
+	testkit.Slow(t)
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, _, _ := three(w)
 		stop := w.load(t, 50*time.Millisecond, "a", "b", "c")

@@ -4,11 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
 // During a rolling upgrade a newer owner commits activities that its replicas do not know.
 func TestUnknownActivityIsReplicatedUnchanged(t *testing.T) {
+	testkit.Slow(t)
 	play(t, func(t *testing.T, n *network) {
 		nodes := three(n, Config{Ack: 2})
 		table := n.meet()

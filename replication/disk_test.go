@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -33,7 +34,7 @@ func openDisk(t testing.TB, noSync bool) *persistence.Store {
 func realThree(t testing.TB, noSync bool, c Config) (*network, [3]*node) {
 	t.Helper()
 	n := newNetwork(t)
-	n.delay = 0
+	n.wires.Delay(nil)
 	var list [3]*node
 	for i := range list {
 		disk := openDisk(t, noSync)
@@ -44,6 +45,7 @@ func realThree(t testing.TB, noSync bool, c Config) (*network, [3]*node) {
 }
 
 func TestReplicationWithRealStores(t *testing.T) {
+	testkit.Slow(t)
 	n, list := realThree(t, true, Config{Ack: 2})
 	table := n.meet()
 	n.waitInSync(settleTime)
@@ -112,9 +114,7 @@ func benchmarkCommits(b *testing.B, n *network, owner func(presence.UserID) *nod
 	for i, u := range users(population) {
 		targets[i] = target{u, owner(u)}
 	}
-	n.mu.Lock()
-	before := n.bytes
-	n.mu.Unlock()
+	before := n.bytes.Load()
 	room := make(chan struct{}, flight)
 	var failed atomic.Int64
 	var ending sync.WaitGroup
@@ -136,9 +136,7 @@ func benchmarkCommits(b *testing.B, n *network, owner func(presence.UserID) *nod
 	ending.Wait()
 	b.StopTimer()
 	b.ReportMetric(float64((cpu(b)-began).Microseconds())/float64(b.N), "cpu-us/op")
-	n.mu.Lock()
-	sent := n.bytes - before
-	n.mu.Unlock()
+	sent := n.bytes.Load() - before
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "commits/s")
 	b.ReportMetric(float64(sent)/float64(b.N), "sent-B/op")
 	if failed.Load() > 0 {

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -134,6 +135,7 @@ func TestFeedEntryThatOvertakesAPageIsLogged(t *testing.T) {
 
 // A delta is sent before the sender's disk has it, so a later page may still lack it.
 func TestFeedEntryThatItsSenderStoresLateIsLogged(t *testing.T) {
+	testkit.Slow(t)
 	playGap(t, func(g *gapTest) {
 		g.writeUnheard()
 		before, err := g.writerDisk.Disk.Differing(g.user.Shard(), nil, presence.UserID{}, nil, pageBytes)
@@ -154,6 +156,7 @@ func TestFeedEntryThatItsSenderStoresLateIsLogged(t *testing.T) {
 
 // Two reordered deltas are both acknowledged, so their sender sees no reason for a comparison.
 func TestReorderedFeedEntriesAreLoggedInOrder(t *testing.T) {
+	testkit.Slow(t)
 	playGap(t, func(g *gapTest) {
 		var held []proto.Message
 		g.writer.sender.connect(func(_ string, m proto.Message) error {

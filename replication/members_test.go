@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
 	"rollcall/wheel"
@@ -12,6 +13,7 @@ import (
 
 // A leaving member has no shards, but may still have the only copy of some data.
 func TestLeavingMemberIsAskedUntilOthersHaveItsData(t *testing.T) {
+	testkit.Slow(t)
 	play(t, func(t *testing.T, n *network) {
 		nodes := three(n, Config{Ack: 1})
 		table := n.meet()

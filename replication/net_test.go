@@ -1,10 +1,12 @@
 package replication
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/memnet"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/persistence/storetest"
@@ -25,21 +29,12 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // network connects nodes within this process. Every message is encoded and arrives in order after a millisecond, unless
 // the link is cut.
 type network struct {
-	t       testing.TB
-	running sync.WaitGroup
-	delay   time.Duration
+	wires memnet.Net[proto.Message]
+	t     testing.TB
+	bytes atomic.Int64
 
 	mu    sync.Mutex
 	nodes map[string]*node
-	links map[[2]string]chan letter
-	cut   map[[2]string]bool
-	bytes int
-}
-
-type letter struct {
-	at  time.Time
-	msg proto.Message // an example of the message's type
-	b   []byte
 }
 
 // node is one process.
@@ -59,26 +54,17 @@ func newNetwork(t testing.TB) *network {
 	clock.Lock()
 	clock.Clock = presence.Clock{} // virtual time restarts with each test
 	clock.Unlock()
-	n := &network{t: t, delay: time.Millisecond, nodes: map[string]*node{}, links: map[[2]string]chan letter{}, cut: map[[2]string]bool{}}
+	n := &network{t: t, nodes: map[string]*node{}}
+	n.wires.Delay(func(_, _ string) time.Duration { return time.Millisecond })
 	return n
 }
 
 // close stops all nodes and then their links.
 func (n *network) close() {
-	n.mu.Lock()
-	nodes := n.nodes
-	n.nodes = map[string]*node{}
-	n.mu.Unlock()
-	for _, one := range nodes {
-		one.stop()
+	for _, one := range n.nodes {
+		n.kill(one)
 	}
-	n.mu.Lock()
-	for _, link := range n.links {
-		close(link)
-	}
-	n.links = nil
-	n.mu.Unlock()
-	n.running.Wait()
+	n.wires.Close()
 }
 
 // maxMessage is the size limit of a real link between nodes.
@@ -93,45 +79,16 @@ func (n *network) send(from, to string, m proto.Message) error {
 		n.t.Errorf("a %s of %d bytes is larger than nodes take", m.ProtoReflect().Descriptor().Name(), len(b))
 		return messages.ErrTooLarge
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.links == nil || n.nodes[to] == nil || n.cut[[2]string{from, to}] {
+	if !n.wires.Reaches(from, to) {
 		return nil // lost, as on a real network
 	}
-	n.bytes += len(b)
-	way := [2]string{from, to}
-	link, ok := n.links[way]
-	if !ok {
-		link = make(chan letter, 100_000)
-		n.links[way] = link
-		n.running.Go(func() { n.carry(way, link) })
+	n.bytes.Add(int64(len(b)))
+	decoded := m.ProtoReflect().New().Interface()
+	if err := proto.Unmarshal(b, decoded); err != nil {
+		n.t.Error(err)
 	}
-	link <- letter{time.Now().Add(n.delay), m, b}
+	n.wires.Send(from, to, decoded)
 	return nil
-}
-
-func (n *network) carry(way [2]string, link chan letter) {
-	for l := range link {
-		if n.delay > 0 {
-			time.Sleep(time.Until(l.at))
-		}
-		n.mu.Lock()
-		to := n.nodes[way[1]]
-		if n.cut[way] {
-			to = nil
-		}
-		n.mu.Unlock()
-		if to == nil {
-			continue
-		}
-		m := l.msg.ProtoReflect().New().Interface()
-		if err := proto.Unmarshal(l.b, m); err != nil {
-			n.t.Error(err)
-		}
-		if !to.Receive(way[0], m) {
-			n.t.Errorf("%T was not taken", m)
-		}
-	}
 }
 
 // sever cuts or restores all links of a node, in both directions.
@@ -139,15 +96,12 @@ func (n *network) sever(id string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for other := range n.nodes {
-		n.cut[[2]string{id, other}], n.cut[[2]string{other, id}] = cut, cut
+		n.block(id, other, cut)
+		n.block(other, id, cut)
 	}
 }
 
-func (n *network) block(from, to string, cut bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.cut[[2]string{from, to}] = cut
-}
+func (n *network) block(from, to string, cut bool) { n.wires.Set(memnet.Cut, from, to, cut) }
 
 func newDisk(store uint64) *storetest.Store { return storetest.New(store, nil) }
 
@@ -180,6 +134,11 @@ func (n *network) start(store uint64, disk Disk, c Config) *node {
 				one.merged = append(one.merged, cm)
 			}
 		})
+	n.wires.Attach(one.member.ID, func(from string, m proto.Message) {
+		if !one.Receive(from, m) {
+			n.t.Errorf("%T was not taken", m)
+		}
+	})
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.nodes[one.member.ID] = one
@@ -188,6 +147,7 @@ func (n *network) start(store uint64, disk Disk, c Config) *node {
 
 // kill ends a process; its disk stays.
 func (n *network) kill(one *node) {
+	n.wires.Detach(one.member.ID)
 	n.mu.Lock()
 	delete(n.nodes, one.member.ID)
 	n.mu.Unlock()
@@ -288,16 +248,16 @@ func (one *node) text(u presence.UserID) string {
 	return ""
 }
 
-// until waits, in virtual time, for a condition.
+// until waits for a condition, and returns how long that took.
 func until(t testing.TB, most time.Duration, what string, ok func() bool) time.Duration {
 	t.Helper()
-	begin := time.Now()
-	for !ok() {
-		if time.Since(begin) > most {
-			t.Fatalf("not within %v: %s", most, what)
+	begin, unmet := time.Now(), errors.New(what)
+	testkit.Must(t, testkit.Poll(most, func() error {
+		if ok() {
+			return nil
 		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return unmet
+	}))
 	return time.Since(begin)
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
@@ -46,6 +47,7 @@ func (p refusingStore) Commit(c persistence.Commit, done func(error)) {
 // A user that no disk can store is refused at once, with the reason. Other users in the same message or page are
 // unaffected.
 func TestUnstorableUserDoesNotAffectOthers(t *testing.T) {
+	testkit.Slow(t)
 	for name, why := range map[string]error{"too large": persistence.ErrTooBig, "unreadable": persistence.ErrUnreadable} {
 		t.Run(name, func(t *testing.T) { refuseOne(t, why) })
 	}

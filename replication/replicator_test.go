@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -77,6 +78,7 @@ func TestCommitsAreOnTwoNodesBeforeTheyEnd(t *testing.T) {
 }
 
 func TestChangesOfOneShardEnterTheFeedInOrder(t *testing.T) {
+	testkit.Slow(t)
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 0})
 		table := n.meet()
@@ -106,6 +108,7 @@ func TestChangesOfOneShardEnterTheFeedInOrder(t *testing.T) {
 }
 
 func TestCommitsSucceedWhileOneOfThreeIsSilent(t *testing.T) {
+	testkit.Slow(t)
 	for _, c := range []struct {
 		name   string
 		config Config
@@ -161,6 +164,7 @@ func nextOwner(t *topology.Table, u presence.UserID) topology.Member {
 
 // The owner dies, and its successor may have missed acknowledged commits.
 func TestNextOwnerFetchesMissedCommits(t *testing.T) {
+	testkit.Slow(t)
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -206,6 +210,7 @@ func TestChangesFoundWhileLoadingAListAreReported(t *testing.T) {
 }
 
 func TestNewNodeIsFilledAndExtraReplicasAreDropped(t *testing.T) {
+	testkit.Slow(t)
 	play(t, func(t *testing.T, n *network) {
 		three(n, Config{Ack: 2})
 		table := n.meet()
@@ -233,6 +238,7 @@ func TestNewNodeIsFilledAndExtraReplicasAreDropped(t *testing.T) {
 }
 
 func TestWipedNodeIsFilledAgain(t *testing.T) {
+	testkit.Slow(t)
 	play(t, func(t *testing.T, n *network) {
 		nodes := three(n, Config{Ack: 2})
 		table := n.meet()
@@ -289,6 +295,7 @@ func TestCommitsSucceedWhileTheOwnersDiskIsFull(t *testing.T) {
 }
 
 func TestUserLargerThanAMessageIsReplicated(t *testing.T) {
+	testkit.Slow(t)
 	play(t, func(t *testing.T, n *network) {
 		a := n.start(1, newDisk(1), Config{})
 		u := userN(1)

@@ -47,6 +47,7 @@ func blocking(u presence.UserID, people int) persistence.Commit {
 // The largest users are replicated like any other: many at once, in a commit that is larger than a message, and in the
 // pages that fill a new node.
 func TestLargestUsersAreCopied(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 2})
@@ -82,6 +83,7 @@ func TestLargestUsersAreCopied(t *testing.T) {
 // If a node refuses the first piece of a commit, the commit does not count as stored there, even though the node stored
 // the other pieces.
 func TestRefusedPieceVoidsTheAcknowledgement(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 2})
@@ -129,6 +131,7 @@ func (d longAgo) Have(shard uint16) ([]byte, error) {
 
 // A node gets the data that it lacks even if the summary of its own data does not fit into a message.
 func TestPullWorksWithAnOversizedSummary(t *testing.T) {
+	testkit.Slow(t)
 	play(t, func(t *testing.T, n *network) {
 		one := n.start(1, newDisk(1), Config{Ack: 1})
 		n.meet()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 )
@@ -32,6 +33,7 @@ func (d spareDisk) Merge(cs []persistence.Commit, feed []persistence.FeedEntry, 
 }
 
 func TestOnlyACopyOutsideTheQuorumIsSpare(t *testing.T) {
+	testkit.Slow(t)
 	for name, c := range map[string]struct {
 		nodes, committer int
 		config           Config

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit/memnet"
 	"rollcall/messages"
 )
 
@@ -20,14 +21,10 @@ type Node interface {
 
 // Net connects nodes. The zero value is ready to use.
 type Net struct {
-	carriers sync.WaitGroup
-	stop     chan struct{}
+	wires memnet.Net[*messages.Envelope]
 
-	mu    sync.Mutex
-	nodes map[string]Node // the reachable nodes, by ID
-	lose  func(from, to string, e *messages.Envelope) bool
-	slow  string // the ID of the node whose incoming messages are delayed
-	delay time.Duration
+	mu   sync.Mutex // held during a call of lose, so that it may keep state
+	lose func(from, to string, e *messages.Envelope) bool
 }
 
 // Link sends one node's messages to the others. It implements cluster.Links.
@@ -35,40 +32,21 @@ type Link struct {
 	net  *Net
 	id   string
 	node Node
-
-	mu    sync.Mutex
-	pipes map[string]chan *delayed
-}
-
-type delayed struct {
-	*messages.Envelope
-	arrives time.Time
 }
 
 // Join makes a node reachable and returns the Link for its outgoing messages.
 func (n *Net) Join(id string, node Node) *Link {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.nodes == nil {
-		n.nodes, n.stop = map[string]Node{}, make(chan struct{})
-	}
-	n.nodes[id] = node
-	return &Link{net: n, id: id, node: node, pipes: map[string]chan *delayed{}}
+	n.wires.Pace(time.Millisecond)
+	n.wires.Lose(n.lost)
+	n.wires.Attach(id, node.Receive)
+	return &Link{net: n, id: id, node: node}
 }
 
 // Kill cuts a node off for good, as if its process had ended.
-func (n *Net) Kill(id string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.nodes, id)
-}
+func (n *Net) Kill(id string) { n.wires.Detach(id) }
 
 // Up reports whether a node has joined and was not killed.
-func (n *Net) Up(id string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.nodes[id] != nil
-}
+func (n *Net) Up(id string) bool { return n.wires.Attached(id) }
 
 // Lose drops all later messages for which f returns true. A nil f drops none.
 func (n *Net) Lose(f func(from, to string, e *messages.Envelope) bool) {
@@ -77,39 +55,24 @@ func (n *Net) Lose(f func(from, to string, e *messages.Envelope) bool) {
 	n.lose = f
 }
 
-// Delay makes all later messages to one node take the given time.
-func (n *Net) Delay(to string, by time.Duration) {
+func (n *Net) lost(from, to string, e *messages.Envelope) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.slow, n.delay = to, by
+	return !n.Up(from) || n.lose != nil && n.lose(from, to, e)
+}
+
+// Delay makes all later messages to one node take the given time.
+func (n *Net) Delay(to string, by time.Duration) {
+	n.wires.Delay(func(_, receiver string) time.Duration {
+		if receiver != to {
+			return 0
+		}
+		return by
+	})
 }
 
 // Close stops the goroutines that carry messages. Close the nodes first.
-func (n *Net) Close() {
-	if n.stop != nil {
-		close(n.stop)
-	}
-	n.carriers.Wait()
-}
-
-func (n *Net) delayTo(to string) time.Duration {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if to != n.slow {
-		return 0
-	}
-	return n.delay
-}
-
-// receiver returns the node that a message reaches, or nil if the message is lost.
-func (n *Net) receiver(from, to string, e *messages.Envelope) Node {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.nodes[from] == nil || n.nodes[to] == nil || n.lose != nil && n.lose(from, to, e) {
-		return nil
-	}
-	return n.nodes[to]
-}
+func (n *Net) Close() { n.wires.Close() }
 
 var errNoPeer = errors.New("testnet: no such peer")
 
@@ -153,28 +116,6 @@ func (l *Link) post(to string, e *messages.Envelope) error {
 	if err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	pipe := l.pipes[to]
-	if pipe == nil {
-		pipe = make(chan *delayed, 100_000)
-		l.pipes[to] = pipe
-		l.net.carriers.Go(func() { l.carry(to, pipe) })
-	}
-	pipe <- &delayed{sent, time.Now().Add(l.net.delayTo(to))}
+	l.net.wires.Send(l.id, to, sent)
 	return nil
-}
-
-func (l *Link) carry(to string, pipe chan *delayed) {
-	for {
-		select {
-		case e := <-pipe:
-			time.Sleep(max(time.Until(e.arrives), time.Millisecond))
-			if node := l.net.receiver(l.id, to, e.Envelope); node != nil {
-				node.Receive(l.id, e.Envelope)
-			}
-		case <-l.net.stop:
-			return
-		}
-	}
 }

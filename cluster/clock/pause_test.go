@@ -27,7 +27,7 @@ func TestOnlyAGapAboveTheLimitIsAPause(t *testing.T) {
 func TestConcurrentChecksWaitForOnPause(t *testing.T) {
 	var calls atomic.Int32
 	d := PauseDetector{Limit: time.Second, OnPause: func() {
-		time.Sleep(time.Millisecond) // lets the other callers reach Check
+		time.Sleep(time.Millisecond) // a slow OnPause is the subject; in synctest, callers that wait for a mutex stop the clock
 		calls.Add(1)
 	}}
 	var wg sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 
 // A node without seeds finds the other members again after a clean restart. If they are gone, it soon starts alone.
 func TestNodeWithoutSeedsRejoinsFromItsMemberFile(t *testing.T) {
+	testkit.Slow(t)
 	file := filepath.Join(t.TempDir(), "members")
 	first := startReal(t, 0, func(c *Config, _ *tuning) { c.MetFile = file })
 	if first.Ready() != nil {
@@ -60,6 +61,7 @@ func TestNodeWithoutSeedsRejoinsFromItsMemberFile(t *testing.T) {
 
 // A node without seeds that has also lost its data is found by the members that use it as their seed.
 func TestWipedSeedIsFoundByTheOtherMembers(t *testing.T) {
+	testkit.Slow(t)
 	first := startReal(t, 0, nil)
 	join := func(c *Config, u *tuning) { c.Join, u.rejoin = []string{first.Addr()}, time.Second }
 	second, third := startReal(t, 1, join), startReal(t, 2, join)

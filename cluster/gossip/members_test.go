@@ -93,6 +93,7 @@ func TestEmptySeedFileDoesNotStartACluster(t *testing.T) {
 }
 
 func TestNodeIsNotReadyWhileNoSeedAnswers(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "seeds")
 	r := startReal(t, 1, func(c *Config, u *tuning) {
@@ -143,6 +144,7 @@ func TestNodeThatIsItsOnlySeedStartsAlone(t *testing.T) {
 }
 
 func TestReadyWaitsForTheExpectedMembers(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	first := startReal(t, 0, func(c *Config, _ *tuning) { c.Expect = 2 })
 	together(t, first)
@@ -199,6 +201,7 @@ func TestNewerProcessOfAStoreWins(t *testing.T) {
 }
 
 func TestKeysChangeWhileRunning(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	old, fresh := newKey(t), newKey(t)
 	files := make([]string, 3)
@@ -241,7 +244,7 @@ func TestKeysChangeWhileRunning(t *testing.T) {
 	everywhere("it is in use", func(keys [][]byte) bool { return newKeyText(keys[0]) == fresh })
 	ahead.Add(int64(keyDropAfter))
 	everywhere("it is alone", func(keys [][]byte) bool { return len(keys) == 1 })
-	time.Sleep(time.Second) // allows some probes with the new key
+	time.Sleep(time.Second) // the subject is a period of several probes in which no list changes
 	if n := lists(); n != before {
 		t.Errorf("%d new lists while the keys changed", n-before)
 	}
@@ -316,6 +319,7 @@ func TestRosterForgetsDepartedMembers(t *testing.T) {
 }
 
 func TestRosterIsBounded(t *testing.T) {
+	testkit.Slow(t)
 	r := &roster{cluster: "test", now: time.Now, peers: map[string]*record{}, self: Peer{Member: testMember(0, 1), State: Alive}}
 	full := 0
 	for i := range maxMembers + 10 {

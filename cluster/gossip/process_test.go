@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 )
 
 // memberVariable, set to "number seed", makes the test binary run as a member.
@@ -60,6 +61,7 @@ type process struct {
 
 func startProcess(t testing.TB, number int, seed string) *process {
 	t.Helper()
+	testkit.Slow(t)
 	p := &process{id: testMember(number, 1).ID, cmd: exec.Command(os.Args[0]), lines: make(chan string, 1000)}
 	p.cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d %s", memberVariable, number, seed))
 	input, err := p.cmd.StdinPipe()

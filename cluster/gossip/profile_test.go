@@ -33,6 +33,7 @@ func TestOversizedProfileDoesNotPreventJoining(t *testing.T) {
 }
 
 func TestOthersSeeANewKey(t *testing.T) {
+	testkit.Slow(t)
 	old := newKey(t)
 	all := realCluster(t, 2, func(c *Config, u *tuning) { c.Keys, u.rereadKeys = keyFile(t, "", old), 20*time.Millisecond })
 	before := all[0].Status().Members[1].Profile.Keys
@@ -69,6 +70,7 @@ func TestAForgottenMemberStaysAwayUntilItStarts(t *testing.T) {
 }
 
 func TestAForgottenMemberIsNotSoughtAtTheNextStart(t *testing.T) {
+	testkit.Slow(t)
 	all := realCluster(t, 2, func(c *Config, _ *tuning) { c.Name, c.MetFile = "host", filepath.Join(t.TempDir(), "members") })
 	file := all[0].config.MetFile
 	testkit.Eventually(t, "the member is written down", func() bool { return len(Met(file)) == 1 })

@@ -62,6 +62,7 @@ func sendTo(t *testing.T, network, addr string, b []byte) {
 }
 
 func TestGarbageIsRefused(t *testing.T) {
+	testkit.Slow(t)
 	versions := []byte{1, 5, 2, 0, 0, 0}
 	ip := net.IPv4(127, 0, 2, 99).To4()
 	meta := mustEncode(t, "test", testMember(9, 1))

@@ -15,6 +15,7 @@ const many = 16
 // News reaches every member by gossip alone, without a full exchange. With memberlist's default number of repeats, one
 // in twenty of these starts leaves a member out.
 func TestSimulatedStart(t *testing.T) {
+	testkit.Slow(t)
 	var seeds []uint64
 	for i := range uint64(testkit.Size(40, 4)) {
 		seeds = append(seeds, i+1)
@@ -25,6 +26,7 @@ func TestSimulatedStart(t *testing.T) {
 }
 
 func TestSimulatedDeath(t *testing.T) {
+	testkit.Slow(t)
 	for _, members := range []int{3, many} {
 		simulate(t, seedsOf(1, 2, 3), members, func(w *world) {
 			w.until(5*time.Second, ids(0, members)...)
@@ -40,6 +42,7 @@ func TestSimulatedDeath(t *testing.T) {
 }
 
 func TestSimulatedLoss(t *testing.T) {
+	testkit.Slow(t)
 	simulate(t, seedsOf(1), many, func(w *world) {
 		w.until(5*time.Second, ids(0, many)...)
 		w.mark()
@@ -54,6 +57,7 @@ func TestSimulatedLoss(t *testing.T) {
 }
 
 func TestSimulatedSplit(t *testing.T) {
+	testkit.Slow(t)
 	type split struct {
 		apart         time.Duration
 		members, left int
@@ -109,6 +113,7 @@ func TestSimulatedLeave(t *testing.T) {
 }
 
 func TestSimulatedRestart(t *testing.T) {
+	testkit.Slow(t)
 	simulate(t, seedsOf(1), many, func(w *world) {
 		w.until(5*time.Second, ids(0, many)...)
 		w.mark()
@@ -153,6 +158,7 @@ func TestSimulatedFalseDeath(t *testing.T) {
 // out of each list 8 times on average. With it, less than once, because that takes a search that coincides with a
 // break.
 func TestSimulatedFlapping(t *testing.T) {
+	testkit.Slow(t)
 	seeds := seedsOf([]uint64{1, 2, 3, 4, 5, 6, 7, 8}[:testkit.Size(8, 3)]...)
 	left := 0
 	simulate(t, seeds, 4, func(w *world) {
@@ -195,6 +201,7 @@ func (n *node) losses() (count int) {
 
 // If UDP is blocked and TCP is open, all members are still found, and the log names each of them once.
 func TestBlockedUDPIsLogged(t *testing.T) {
+	testkit.Slow(t)
 	const told = "by TCP only"
 	simulate(t, seedsOf(1), 3, func(w *world) {
 		time.Sleep(10 * time.Second)

@@ -1,27 +1,16 @@
+//go:build integration
+
 package gossip
 
 import (
 	"flag"
 	"os"
 	"os/exec"
-	"runtime"
 	"testing"
 	"time"
 )
 
-const spinVariable = "ROLLCALL_GOSSIP_SPIN"
-
 var starveFlag = flag.Duration("gossip.starve", 2*time.Second, "how long TestStarvedMembersComeBack takes the processor away")
-
-func spin() {
-	for range runtime.NumCPU() {
-		go func() {
-			for n := uint64(1); n != 0; n++ { // practically forever
-			}
-		}()
-	}
-	_, _ = os.Stdin.Read(make([]byte, 1)) // until the parent has gone
-}
 
 // starve starts two busy loops per core, in other processes.
 func starve(t testing.TB) {
@@ -68,7 +57,7 @@ func TestStarvedMembersComeBack(t *testing.T) {
 func lateness(within time.Duration) (worst time.Duration) {
 	for end := time.Now().Add(within); time.Now().Before(end); {
 		began := time.Now()
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond) // how long this takes is what is measured
 		worst = max(worst, time.Since(began)-10*time.Millisecond)
 	}
 	return worst

@@ -4,27 +4,29 @@ import (
 	"errors"
 	"hash/fnv"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"rollcall/internal/testkit/memnet"
 )
 
-// wires is an in-memory network. The seed, the two ends and the packet's number determine its loss and delay.
+// maxDelay is the longest delay of a packet.
+const maxDelay = 20 * time.Millisecond
+
+// wires carries packets and streams. The seed, the two ends and the packet's number determine its loss and delay.
 type wires struct {
-	seed  uint64
-	loss  float64       // share of packets that are lost in each direction
-	delay time.Duration // the longest delay of a packet
+	memnet.Net[func(to *port)]
+	seed uint64
 
-	mu    sync.Mutex
-	ports map[string]*port
-	cut   map[[2]string]bool // from, to
-	sent  map[[2]string]uint64
+	mu   sync.Mutex
+	loss float64 // share of packets that are lost in each direction
+	sent map[[2]string]uint64
 }
 
-func newWires(seed uint64) *wires {
-	return &wires{seed: seed, ports: map[string]*port{}, cut: map[[2]string]bool{}, sent: map[[2]string]uint64{}}
-}
+func newWires(seed uint64) *wires { return &wires{seed: seed, sent: map[[2]string]uint64{}} }
 
 // port is the transport of one member.
 type port struct {
@@ -39,28 +41,17 @@ func (w *wires) plug(number int) *port {
 		wires: w, addr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(number+1)), Port: 7946},
 		packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn, 16),
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.ports[p.addr.String()] = p
+	w.Attach(p.addr.String(), func(_ string, arrive func(*port)) { arrive(p) })
 	return p
-}
-
-// pull removes a port from the network permanently.
-func (w *wires) pull(addr string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	delete(w.ports, addr)
 }
 
 // split cuts or restores the paths between two groups, or with oneWay only those from a to b.
 func (w *wires) split(a, b []string, oneWay, whole bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	for _, x := range a {
 		for _, y := range b {
-			w.cut[[2]string{x, y}] = !whole
+			w.Set(memnet.Cut, x, y, !whole)
 			if !oneWay {
-				w.cut[[2]string{y, x}] = !whole
+				w.Set(memnet.Cut, y, x, !whole)
 			}
 		}
 	}
@@ -73,15 +64,13 @@ func (w *wires) lossy(share float64) {
 	w.loss = share
 }
 
-// way returns the port at the end of an open path, and draws the random outcome of the next packet on it.
-func (w *wires) way(from, to string) (p *port, roll float64) {
+func (w *wires) open(from, to string) bool { return w.Attached(from) && w.Reaches(from, to) }
+
+// draw returns the random outcome of the next packet in a direction.
+func (w *wires) draw(from, to string) (delay time.Duration, lost bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	way := [2]string{from, to}
-	p = w.ports[to]
-	if p == nil || w.ports[from] == nil || w.cut[way] {
-		return nil, 0
-	}
 	w.sent[way]++
 	h := fnv.New64a()
 	for _, n := range []uint64{w.seed, w.sent[way]} {
@@ -94,7 +83,8 @@ func (w *wires) way(from, to string) (p *port, roll float64) {
 	x ^= x >> 33
 	x *= 0xff51afd7ed558ccd
 	x ^= x >> 33
-	return p, float64(x>>11) / (1 << 53)
+	roll := float64(x>>11) / (1 << 53)
+	return time.Duration(float64(maxDelay) * (roll - w.loss) / (1 - w.loss)), roll < w.loss
 }
 
 func (p *port) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
@@ -102,39 +92,37 @@ func (p *port) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 }
 
 func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
-	now := time.Now()
-	to, roll := p.wires.way(p.addr.String(), addr)
-	p.wires.mu.Lock()
-	loss, delay := p.wires.loss, p.wires.delay
-	p.wires.mu.Unlock()
-	if to == nil || roll < loss {
-		return now, nil
+	from := p.addr.String()
+	if !p.wires.open(from, addr) {
+		return time.Now(), nil
 	}
-	packet := &memberlist.Packet{Buf: append([]byte(nil), b...), From: p.addr}
-	time.AfterFunc(time.Duration(float64(delay)*(roll-loss)/(1-loss)), func() {
-		packet.Timestamp = time.Now()
-		select {
-		case to.packets <- packet:
-		default: // a full buffer drops, as UDP does
-		}
-	})
-	return now, nil
+	if delay, lost := p.wires.draw(from, addr); !lost {
+		b := slices.Clone(b)
+		p.wires.Post(from, addr, func(to *port) {
+			select {
+			case to.packets <- &memberlist.Packet{Buf: b, From: p.addr, Timestamp: time.Now()}:
+			default: // a full buffer drops, as UDP does
+			}
+		}, delay)
+	}
+	return time.Now(), nil
 }
 
-func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
-	to, _ := p.wires.way(p.addr.String(), addr)
-	back, _ := p.wires.way(addr, p.addr.String())
-	if to == nil || back == nil {
+func (p *port) DialTimeout(addr string, timeout time.Duration) (conn net.Conn, err error) {
+	accept := func(to *port) {
+		near, far := net.Pipe()
+		select {
+		case to.streams <- pipeEnd{far, p.addr}:
+			conn = pipeEnd{near, to.addr}
+		default:
+			err = errors.New("refused")
+		}
+	}
+	if from := p.addr.String(); !p.wires.open(addr, from) || !p.wires.Deliver(from, addr, accept) {
 		time.Sleep(timeout) // no answer, and no refusal either
 		return nil, errors.New("timeout")
 	}
-	near, far := net.Pipe()
-	select {
-	case to.streams <- pipeEnd{far, p.addr}:
-		return pipeEnd{near, to.addr}, nil
-	default:
-		return nil, errors.New("refused")
-	}
+	return conn, err
 }
 
 type pipeEnd struct {
@@ -146,4 +134,4 @@ func (e pipeEnd) RemoteAddr() net.Addr { return e.remote }
 
 func (p *port) PacketCh() <-chan *memberlist.Packet { return p.packets }
 func (p *port) StreamCh() <-chan net.Conn           { return p.streams }
-func (p *port) Shutdown() error                     { p.wires.pull(p.addr.String()); return nil }
+func (p *port) Shutdown() error                     { p.wires.Detach(p.addr.String()); return nil }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -17,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
 )
 
 var seedFlag = flag.Uint64("gossip.seed", 0, "run the simulations with this seed only")
@@ -45,7 +47,6 @@ func simulate(t *testing.T, seeds []uint64, members int, test func(*world)) {
 			synctest.Test(t, func(t *testing.T) {
 				rand.Seed(int64(seed)) //nolint:staticcheck // see the go:debug line
 				w := &world{T: t, wires: newWires(seed), nodes: map[string]*node{}}
-				w.wires.delay = 20 * time.Millisecond
 				for i := range members {
 					w.start(i, 1)
 				}
@@ -93,6 +94,17 @@ func (n *node) ids() []string {
 		return nil
 	}
 	return idsOf(n.lists[len(n.lists)-1])
+}
+
+// listedAt returns since when the lists have had the member ids of the newest one.
+func (n *node) listedAt() time.Time {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	i := len(n.lists) - 1
+	for i > 0 && slices.Equal(idsOf(n.lists[i-1]), idsOf(n.lists[i])) {
+		i--
+	}
+	return n.times[i]
 }
 
 func idsOf(list []topology.Member) []string {
@@ -150,7 +162,7 @@ func (w *world) start(number int, incarnation uint64) *node {
 
 // kill ends a process as a kill -9 does.
 func (w *world) kill(n *node) {
-	w.wires.pull(n.wire)
+	w.wires.Detach(n.wire)
 	n.down = true
 	if err := n.Close(); err != nil {
 		w.Error(err)
@@ -164,6 +176,7 @@ func (w *world) close() {
 		}
 	}
 	time.Sleep(10 * time.Second) // memberlist's last timers
+	w.wires.Close()
 }
 
 func (w *world) live() []*node {
@@ -187,28 +200,29 @@ func (w *world) untilAt(nodes []*node, within time.Duration, ids ...string) (fir
 	w.Helper()
 	began := time.Now()
 	when := make([]time.Duration, len(nodes))
-	for {
-		all := true
+	within = max(within, 1) // zero in when means not yet
+	late := errors.New("every node lists the members")
+	err := testkit.Poll(within, func() error {
 		for i, n := range nodes {
 			if when[i] == 0 && slices.Equal(n.ids(), ids) {
-				when[i] = max(time.Since(began), 1)
+				when[i] = max(n.listedAt().Sub(began), 1)
 			}
-			all = all && when[i] != 0
 		}
-		if all {
-			return slices.Min(when), slices.Max(when)
+		if slices.Contains(when, 0) {
+			return late
 		}
-		if time.Since(began) > within {
-			for i, n := range nodes {
-				if when[i] == 0 {
-					w.Errorf("%s names %v after %v", n.member.ID, n.ids(), within)
-				}
+		return nil
+	})
+	if err != nil || slices.Max(when) > within {
+		for i, n := range nodes {
+			if when[i] == 0 || when[i] > within {
+				w.Errorf("%s did not name %v within %v, and now names %v", n.member.ID, ids, within, n.ids())
 			}
-			w.close()
-			w.FailNow()
 		}
-		time.Sleep(10 * time.Millisecond)
+		w.close()
+		w.FailNow()
 	}
+	return slices.Min(when), slices.Max(when)
 }
 
 // mark forgets the lists so far.

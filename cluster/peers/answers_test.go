@@ -11,7 +11,7 @@ func TestAnswersProbesAnIdlePeer(t *testing.T) {
 			t.Error("want an answer of the member alone")
 		}
 		sleep(time.Second)
-		net.set(net.hang, a, b, true)
+		net.set(hang, a, b, true)
 		a.Peers.Answers("b", 0)
 		sleep(suspectAfter + time.Second)
 		if a.Peers.Answers("b", 900*time.Millisecond) || !a.Peers.Answers("b", 1100*time.Millisecond) {

@@ -252,7 +252,7 @@ func (c *child) send(to string, n, size int, kind string) string {
 				break
 			}
 			if kind == "wait" && errors.Is(err, ErrOverloaded) {
-				time.Sleep(100 * time.Microsecond)
+				time.Sleep(100 * time.Microsecond) // paces the load; a longer pause would let the link run dry
 				continue
 			}
 			failed++
@@ -268,11 +268,11 @@ func (c *child) notify(to string, n, endpoints int) string {
 	for i, m := range publishes(n, endpoints) {
 		for errors.Is(c.peers.Notify(to, m), ErrOverloaded) {
 			shed++
-			time.Sleep(50 * time.Microsecond)
+			time.Sleep(50 * time.Microsecond) // paces the load, as in send
 		}
 		if i%500 == 499 { // leaves the queue time to drain, so that nothing is coalesced
 			for c.peers.Status()[0].Queued > 2000 {
-				time.Sleep(50 * time.Microsecond)
+				time.Sleep(50 * time.Microsecond) // paces the load, as in send
 			}
 		}
 	}

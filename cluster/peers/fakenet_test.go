@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"context"
 	"log/slog"
 	"maps"
 	"slices"
@@ -14,7 +13,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"rollcall/cluster/topology"
-	"rollcall/internal/pause"
+	"rollcall/internal/testkit/memnet"
 	"rollcall/messages"
 	"rollcall/wheel"
 )
@@ -23,25 +22,24 @@ import (
 // connection, which is retried until the peer is reachable. Frames keep their order, and are lost if the connection
 // breaks.
 type fakeNet struct {
-	t     *testing.T
-	ctx   context.Context
-	delay time.Duration
+	memnet.Net[[]byte]
+	t *testing.T
 
-	mu      sync.Mutex
-	nodes   map[string]*fakeNode
-	conns   map[[2]string]*fakeConn
-	down    map[[2]string]bool // from, to: connections cannot be made
-	swallow map[[2]string]bool // from, to: frames are silently dropped
-	hang    map[[2]string]bool // from, to: frames are held back
-	running sync.WaitGroup
+	mu    sync.Mutex
+	conns map[[2]string]*fakeConn
 }
 
+const wireDelay = time.Millisecond
+
+// The faults of one direction.
+const (
+	down    = memnet.Refuse // connections cannot be made
+	swallow = memnet.Cut    // frames are silently dropped
+	hang    = memnet.Hold   // frames are held back
+)
+
 type fakeConn struct {
-	net     *fakeNet
-	from    *fakeNode
-	to      string
-	frames  chan []byte
-	end     context.CancelFunc
+	*memnet.Conn[[]byte]
 	carried int
 }
 
@@ -85,15 +83,9 @@ func (f *fakeNode) seen() received {
 }
 
 func newFakeNet(t *testing.T, ids ...string) (*fakeNet, []*fakeNode) {
-	ctx, cancel := context.WithCancel(t.Context())
-	n := &fakeNet{
-		t: t, ctx: ctx, delay: time.Millisecond, nodes: map[string]*fakeNode{},
-		conns: map[[2]string]*fakeConn{}, down: map[[2]string]bool{}, swallow: map[[2]string]bool{}, hang: map[[2]string]bool{},
-	}
-	t.Cleanup(func() {
-		cancel()
-		n.running.Wait()
-	})
+	n := &fakeNet{t: t, conns: map[[2]string]*fakeConn{}}
+	n.Pace(wireDelay)
+	t.Cleanup(n.Close)
 	var all []*fakeNode
 	for _, id := range ids {
 		all = append(all, n.start(id, 1))
@@ -102,8 +94,8 @@ func newFakeNet(t *testing.T, ids ...string) (*fakeNet, []*fakeNode) {
 }
 
 func (n *fakeNet) start(id string, incarnation uint64) *fakeNode {
-	w := wheel.New(time.Millisecond, 1024)
-	w.Start(n.ctx)
+	w := wheel.New(5*time.Millisecond, 1024) // the ticks of idle minutes are most of the tests' work
+	w.Start(n.t.Context())
 	f := &fakeNode{
 		net: n, received: received{got: map[string][]uint64{}, back: map[string][]uint64{}, late: map[uint64]uint64{}},
 		member: topology.Member{ID: id, Incarnation: incarnation, Addr: id + ":1", Roles: topology.Presence},
@@ -117,9 +109,7 @@ func (n *fakeNet) start(id string, incarnation uint64) *fakeNode {
 		deliver: func(addr string, fr *messages.Frame) { n.deliver(f, addr, fr) },
 		cut:     func(addr string) { n.cut(f, addr) },
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.nodes[f.member.Addr] = f
+	n.Attach(f.member.Addr, func(_ string, frame []byte) { f.Peers.receive(frame) })
 	n.t.Cleanup(func() {
 		f.Close()
 		w.Close()
@@ -218,13 +208,15 @@ func (n *fakeNet) deliver(from *fakeNode, to string, f *messages.Frame) {
 	key := [2]string{from.member.Addr, to}
 	c := n.conns[key]
 	if c == nil {
-		ctx, end := context.WithCancel(n.ctx)
-		c = &fakeConn{net: n, from: from, to: to, frames: make(chan []byte, 10_000), end: end}
+		c = &fakeConn{Conn: n.Open(memnet.Dial{From: from.member.Addr, To: to, Opened: func() {
+			if p := from.roster.Load().byAddr[to]; p != nil {
+				p.out.opened()
+			}
+		}})}
 		n.conns[key] = c
-		n.running.Go(func() { c.run(ctx) })
 	}
 	c.carried++
-	c.frames <- slices.Clone(f.Envelope)
+	c.Send(slices.Clone(f.Envelope))
 }
 
 // cut breaks a connection at the end that opened it.
@@ -237,55 +229,14 @@ func (n *fakeNet) cut(from *fakeNode, to string) {
 	if c == nil {
 		return
 	}
-	c.end()
+	c.Close()
 	if p := from.roster.Load().byAddr[to]; p != nil {
 		p.out.broken()
 	}
 }
 
-func (n *fakeNet) is(m map[[2]string]bool, from, to string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return m[[2]string{from, to}]
-}
-
-func (n *fakeNet) set(m map[[2]string]bool, from, to *fakeNode, on bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	m[[2]string{from.member.Addr, to.member.Addr}] = on
-}
-
-func (c *fakeConn) run(ctx context.Context) {
-	n, from := c.net, c.from.member.Addr
-	for n.is(n.down, from, c.to) {
-		if pause.For(ctx, 10*time.Millisecond) != nil {
-			return
-		}
-	}
-	if pause.For(ctx, n.delay) != nil {
-		return
-	}
-	if p := c.from.roster.Load().byAddr[c.to]; p != nil {
-		p.out.opened()
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case b := <-c.frames:
-			for wait := n.delay; wait > 0 || n.is(n.hang, from, c.to); wait = 0 {
-				if pause.For(ctx, max(wait, time.Millisecond)) != nil {
-					return
-				}
-			}
-			n.mu.Lock()
-			to := n.nodes[c.to]
-			n.mu.Unlock()
-			if !n.is(n.swallow, from, c.to) {
-				to.Peers.receive(b)
-			}
-		}
-	}
+func (n *fakeNet) set(f memnet.Fault, from, to *fakeNode, on bool) {
+	n.Set(f, from.member.Addr, to.member.Addr, on)
 }
 
 // sleep advances virtual time and waits until all resulting work is done.

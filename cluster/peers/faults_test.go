@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 func (p *process) signal(s syscall.Signal) {
@@ -65,6 +67,7 @@ func TestStoppedPeerCostsBoundedMemory(t *testing.T) {
 
 // A new process at a killed peer's address receives none of the messages that were meant for the old process.
 func TestKilledPeerIsReplaced(t *testing.T) {
+	testkit.Slow(t)
 	for name, versions := range map[string][2]uint32{
 		"link": {Protocol, Protocol}, "gRPC": {grpcOnly, grpcOnly}, "upgrade": {grpcOnly, Protocol}, "rollback": {Protocol, grpcOnly},
 	} {

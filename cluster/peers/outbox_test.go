@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 )
 
@@ -53,6 +54,7 @@ func TestMessagesArriveInOrderAndAtOnce(t *testing.T) {
 
 // Even if connections break constantly, no message is lost, reordered or duplicated.
 func TestBrokenConnectionsLoseNothing(t *testing.T) {
+	testkit.Slow(t)
 	seeded(t, 10, func(t *testing.T, r *rand.Rand) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -67,7 +69,7 @@ func TestBrokenConnectionsLoseNothing(t *testing.T) {
 				send(t, b, a, back, 1)
 				back++
 			}
-			sleep(time.Duration(r.IntN(3)) * net.delay)
+			sleep(time.Duration(r.IntN(3)) * wireDelay)
 			loaded += peerStatus(a, "b").InFlight
 			switch r.IntN(6) {
 			case 0:
@@ -94,12 +96,13 @@ func TestBrokenConnectionsLoseNothing(t *testing.T) {
 // A peer that reads nothing costs only its window and its queue. After 15 s its messages are discarded, and later ones
 // arrive.
 func TestMessagesForASilentPeerAreDiscarded(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
 		knowAll(a, b)
 		sleep(time.Second)
-		net.set(net.swallow, a, b, true)
+		net.set(swallow, a, b, true)
 		var err error
 		accepted := 0
 		for range 100_000 {
@@ -131,7 +134,7 @@ func TestMessagesForASilentPeerAreDiscarded(t *testing.T) {
 		if len(a.seen().lost) == 0 || peerStatus(a, "b").Lost == 0 {
 			t.Error("nothing was given up")
 		}
-		net.set(net.swallow, a, b, false)
+		net.set(swallow, a, b, false)
 		sleep(time.Minute)
 		before := len(b.numbers("a"))
 		send(t, a, b, 7, 3)
@@ -144,10 +147,11 @@ func TestMessagesForASilentPeerAreDiscarded(t *testing.T) {
 
 // Messages for an unreachable member are kept for 15 s. Presence states are kept for as long as it is a member.
 func TestStatesForAnUnreachablePeerAreKept(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
-		net.set(net.down, a, b, true)
+		net.set(down, a, b, true)
 		knowAll(a, b)
 		sleep(time.Minute) // idle: nothing to give up
 		if len(a.seen().lost) != 0 {
@@ -165,7 +169,7 @@ func TestStatesForAnUnreachablePeerAreKept(t *testing.T) {
 		if s := peerStatus(a, "b"); s.Queued != 1 || s.Lost != 3 || len(a.seen().lost) != 1 {
 			t.Fatalf("%+v", s)
 		}
-		net.set(net.down, a, b, false)
+		net.set(down, a, b, false)
 		sleep(time.Second)
 		if len(b.seen().states) != 1 || len(b.numbers("a")) != 0 {
 			t.Errorf("%d states, %d messages", len(b.seen().states), len(b.numbers("a")))
@@ -174,6 +178,7 @@ func TestStatesForAnUnreachablePeerAreKept(t *testing.T) {
 }
 
 func TestAcknowledgementsArePiggybackedOrSentAlone(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
@@ -200,10 +205,10 @@ func TestAcknowledgementsArePiggybackedOrSentAlone(t *testing.T) {
 		}
 		send(t, a, b, 41, 1)
 		synctest.Wait()
-		sleep(net.delay)
+		sleep(wireDelay)
 		synctest.Wait()
 		send(t, b, a, 1, 1) // carries the acknowledgement
-		sleep(2 * net.delay)
+		sleep(2 * wireDelay)
 		if s := peerStatus(a, "b"); s.InFlight != 0 || carried() != before+1 {
 			t.Errorf("the acknowledgement did not ride: %+v, %d more envelopes", s, carried()-before)
 		}
@@ -250,7 +255,7 @@ func TestLargestEnvelopeIsAccepted(t *testing.T) {
 		for _, p := range n {
 			p.config.Cluster = strings.Repeat("c", 64)
 		}
-		net.set(net.down, a, b, true)
+		net.set(down, a, b, true)
 		knowAll(a, b)
 		const first = 1 << 63
 		for i, size := range []int{maxEnvelope - maxItemBytes - 1, maxItemBytes, 200} {
@@ -263,7 +268,7 @@ func TestLargestEnvelopeIsAccepted(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		net.set(net.down, a, b, false)
+		net.set(down, a, b, false)
 		sleep(time.Second)
 		if got := a.numbers(b.config.Self.ID); !inOrder(got, first, 3) {
 			t.Errorf("%d arrived, want 3", len(got))
@@ -276,8 +281,8 @@ func TestNoQueueStarves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
-		net.delay = 100 * time.Millisecond
-		net.set(net.down, a, b, true)
+		net.Pace(100 * time.Millisecond)
+		net.set(down, a, b, true)
 		knowAll(a, b)
 		send(t, a, b, 1, 8000)
 		if err := a.Return("b", &messages.Routed{Actor: "user/x"}); err != nil {
@@ -286,10 +291,8 @@ func TestNoQueueStarves(t *testing.T) {
 		if err := a.Notify("b", update("p", 5, 1, 2)); err != nil {
 			t.Fatal(err)
 		}
-		net.set(net.down, a, b, false)
-		for len(b.numbers("a")) == 0 {
-			sleep(50 * time.Millisecond)
-		}
+		net.set(down, a, b, false)
+		testkit.Eventually(t, "an envelope arrives", func() bool { return len(b.numbers("a")) > 0 })
 		if len(b.seen().states) != 1 || len(b.seen().back["a"]) != 1 || len(b.numbers("a")) > envelopeItems {
 			t.Errorf("with the first envelope: %d messages, %d states, %d returned",
 				len(b.numbers("a")), len(b.seen().states), len(b.seen().back["a"]))
@@ -304,7 +307,7 @@ func TestUnsentMessagesForADepartedPeerAreReturned(t *testing.T) {
 		a, b, c := n[0], n[1], n[2]
 		knowAll(a, b, c)
 		sleep(time.Second)
-		net.set(net.down, a, b, true)
+		net.set(down, a, b, true)
 		net.cut(a, "b:1")
 		send(t, a, b, 1, 5)
 		know(a, c)
@@ -323,7 +326,7 @@ func TestUnsentMessagesForADepartedPeerAreReturned(t *testing.T) {
 		if !inOrder(a.seen().undelivered, 1, 10) {
 			t.Errorf("undelivered: %v", a.seen().undelivered)
 		}
-		net.set(net.down, a, b, false)
+		net.set(down, a, b, false)
 		send(t, a, b2, 11, 5)
 		sleep(20 * time.Second)
 		if !inOrder(b2.numbers("a"), 11, 5) || len(b.numbers("a")) != 0 {

@@ -12,7 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+
+	"rollcall/internal/testkit"
 )
 
 func contextOfProcess() (context.Context, context.CancelFunc) {
@@ -51,6 +52,7 @@ func (b *syncBuffer) String() string {
 
 func startProcess(t testing.TB, s childSettings) *process {
 	t.Helper()
+	testkit.Slow(t)
 	if s.Bind == "" {
 		s.Bind = "127.0.0.1:0"
 	}
@@ -149,19 +151,15 @@ func (p *process) members(all ...*process) {
 	}
 }
 
-func (p *process) eventually(what string, ok func(r childReport) bool) childReport {
+func (p *process) eventually(what string, ok func(r childReport) bool) (r childReport) {
 	p.t.Helper()
-	deadline := time.Now().Add(30 * time.Second)
-	for {
-		r := p.report()
-		if ok(r) {
-			return r
+	testkit.Await(p.t, func() error {
+		if r = p.report(); ok(r) {
+			return nil
 		}
-		if time.Now().After(deadline) {
-			p.t.Fatalf("node %s: never happened: %s; last %+v\n%s", p.settings.ID, what, r, p.log.String())
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+		return fmt.Errorf("node %s: %s; last %+v\n%s", p.settings.ID, what, r, p.log.String())
+	})
+	return r
 }
 
 // logged waits until the process has logged a text, and returns how often it has.

@@ -184,7 +184,7 @@ func TestInvalidAcknowledgementsAreIgnored(t *testing.T) {
 		a, b := n[0], n[1]
 		knowAll(a, b)
 		sleep(time.Second)
-		net.set(net.swallow, a, b, true)
+		net.set(swallow, a, b, true)
 		send(t, a, b, 1, 3)
 		sleep(100 * time.Millisecond)
 		o := a.roster.Load().byID["b"].out

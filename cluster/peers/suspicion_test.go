@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 )
 
@@ -41,7 +42,7 @@ func wantSuspicions(t *testing.T, f *fakeNode, want ...bool) {
 // A peer that acknowledges nothing for 300 ms is suspected until its next acknowledgement.
 func TestSilenceIsSuspected(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
-		net.set(net.hang, a, b, true)
+		net.set(hang, a, b, true)
 		send(t, a, b, 11, 1)
 		sleep(suspectAfter - 10*time.Millisecond)
 		wantSuspicions(t, a)
@@ -51,7 +52,7 @@ func TestSilenceIsSuspected(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		sleep(time.Second)
-		net.set(net.hang, a, b, false)
+		net.set(hang, a, b, false)
 		sleep(20 * time.Millisecond)
 		wantSuspicions(t, a, true, false)
 		if !inOrder(b.numbers("a"), 1, 11) {
@@ -64,13 +65,13 @@ func TestSilenceIsSuspected(t *testing.T) {
 func TestFarPeerHasMoreTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, n := newFakeNet(t, "a", "b")
-		net.delay = 50 * time.Millisecond
+		net.Pace(50 * time.Millisecond)
 		a, b := n[0], n[1]
 		knowAll(a, b)
 		sleep(time.Second)
 		send(t, a, b, 1, 10)
 		sleep(time.Second)
-		net.set(net.hang, a, b, true)
+		net.set(hang, a, b, true)
 		send(t, a, b, 11, 1)
 		sleep(suspectAfter + 190*time.Millisecond)
 		wantSuspicions(t, a)
@@ -81,9 +82,10 @@ func TestFarPeerHasMoreTime(t *testing.T) {
 
 // An idle peer has nothing to acknowledge, so it is never suspected.
 func TestIdlePeersAreNotSuspected(t *testing.T) {
+	testkit.Slow(t)
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
-		net.set(net.hang, a, b, true)
-		net.set(net.hang, b, a, true)
+		net.set(hang, a, b, true)
+		net.set(hang, b, a, true)
 		sleep(time.Minute)
 		wantSuspicions(t, a)
 		wantSuspicions(t, b)
@@ -92,6 +94,7 @@ func TestIdlePeersAreNotSuspected(t *testing.T) {
 
 // A broken connection causes a suspicion at once, even if it was idle. The next connection probes the peer.
 func TestBreakIsSuspected(t *testing.T) {
+	testkit.Slow(t)
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		net.cut(a, "b:1")
 		synctest.Wait()
@@ -101,11 +104,11 @@ func TestBreakIsSuspected(t *testing.T) {
 		if s := peerStatus(a, "b"); s.InFlight != 0 || s.Sent != 10 {
 			t.Errorf("%+v", s)
 		}
-		net.set(net.down, a, b, true)
+		net.set(down, a, b, true)
 		net.cut(a, "b:1")
 		sleep(time.Minute)
 		wantSuspicions(t, a, true, false, true)
-		net.set(net.down, a, b, false)
+		net.set(down, a, b, false)
 		sleep(time.Second)
 		wantSuspicions(t, a, true, false, true, false)
 	})
@@ -113,15 +116,16 @@ func TestBreakIsSuspected(t *testing.T) {
 
 // A peer that accepts connections but never acknowledges stays suspected, even after its messages were discarded.
 func TestDeafPeerStaysSuspected(t *testing.T) {
+	testkit.Slow(t)
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
-		net.set(net.swallow, a, b, true)
+		net.set(swallow, a, b, true)
 		send(t, a, b, 11, 1)
 		sleep(2 * time.Minute)
 		wantSuspicions(t, a, true)
 		if a.seen().lost == nil {
 			t.Error("nothing was given up")
 		}
-		net.set(net.swallow, a, b, false)
+		net.set(swallow, a, b, false)
 		sleep(10 * time.Second)
 		wantSuspicions(t, a, true, false)
 	})
@@ -130,7 +134,7 @@ func TestDeafPeerStaysSuspected(t *testing.T) {
 // If one direction is cut, each side suspects the other, because acknowledgements travel in the opposite direction.
 func TestOneWayCutIsSuspectedByBoth(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
-		net.set(net.hang, b, a, true)
+		net.set(hang, b, a, true)
 		send(t, a, b, 11, 1)
 		send(t, b, a, 1, 1)
 		sleep(suspectAfter + 100*time.Millisecond)
@@ -149,7 +153,7 @@ func TestOwnPauseCausesNoSuspicion(t *testing.T) {
 			deliver(addr, f)
 			time.Sleep(time.Second) // pauses the outbox's goroutine
 		}
-		net.set(net.hang, a, b, true)
+		net.set(hang, a, b, true)
 		send(t, a, b, 11, 1)
 		sleep(time.Second + suspectAfter - 50*time.Millisecond)
 		wantSuspicions(t, a)
@@ -174,7 +178,7 @@ func TestFirstContactIsNotSuspected(t *testing.T) {
 
 func TestSuspicionEndsWithMembership(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
-		net.set(net.down, a, b, true)
+		net.set(down, a, b, true)
 		net.cut(a, "b:1")
 		sleep(time.Second)
 		know(a)
@@ -187,14 +191,15 @@ func TestSuspicionEndsWithMembership(t *testing.T) {
 
 // However connections fail, calls of Suspect alternate between true and false, and end with false.
 func TestSuspectCallsAlternate(t *testing.T) {
+	testkit.Slow(t)
 	seeded(t, 5, func(t *testing.T, r *rand.Rand) {
 		net, n := newFakeNet(t, "a", "b")
 		a, b := n[0], n[1]
 		knowAll(a, b)
 		for i := range uint64(200) {
 			if i%50 == 0 { // messages that stay unacknowledged for giveUpAfter are discarded
-				net.set(net.hang, a, b, false)
-				net.set(net.hang, b, a, false)
+				net.set(hang, a, b, false)
+				net.set(hang, b, a, false)
 				sleep(2 * retryMax)
 			}
 			send(t, a, b, i+1, 1)
@@ -204,14 +209,14 @@ func TestSuspectCallsAlternate(t *testing.T) {
 			case 1:
 				net.cut(b, "a:1")
 			case 2:
-				net.set(net.hang, a, b, r.IntN(2) == 0)
+				net.set(hang, a, b, r.IntN(2) == 0)
 			case 3:
-				net.set(net.hang, b, a, r.IntN(2) == 0)
+				net.set(hang, b, a, r.IntN(2) == 0)
 			}
 			sleep(time.Duration(r.IntN(200)) * time.Millisecond)
 		}
-		net.set(net.hang, a, b, false)
-		net.set(net.hang, b, a, false)
+		net.set(hang, a, b, false)
+		net.set(hang, b, a, false)
 		sleep(10 * time.Second)
 		seen := a.seen()
 		for i, d := range seen.suspicions {
@@ -260,11 +265,11 @@ func TestBusyPeerIsNotSuspected(t *testing.T) {
 	withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
 		next := uint64(11)
 		answerAfter := func(d time.Duration) {
-			net.set(net.hang, a, b, true)
+			net.set(hang, a, b, true)
 			send(t, a, b, next, 1)
 			next++
 			sleep(d)
-			net.set(net.hang, a, b, false)
+			net.set(hang, a, b, false)
 			sleep(50 * time.Millisecond)
 		}
 		for _, ms := range []time.Duration{150, 500, 1500, 1800} {

@@ -17,10 +17,10 @@ func TestEnvelopesCarryTheSendersTime(t *testing.T) {
 		if len(b.clock.times()) == 0 {
 			t.Fatal("the first contact tells no time")
 		}
-		net.set(net.hang, a, b, true)
+		net.set(hang, a, b, true)
 		send(t, a, b, 1, 1)
 		sleep(1500 * time.Millisecond)
-		net.set(net.hang, a, b, false)
+		net.set(hang, a, b, false)
 		sleep(5 * time.Second)
 		if !inOrder(b.numbers("a"), 1, 1) {
 			t.Fatal("what hung has not come")

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"rollcall/internal/testkit"
 	"rollcall/shard"
-
-	"pgregory.net/rapid"
 )
 
 // names are the styles of member IDs that every test runs with.
@@ -76,6 +76,7 @@ func checkBalance(t rapid.TB, table *Table, n int) {
 }
 
 func TestNobodyOwnsFarMoreThanTheAverage(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	for kind, name := range names {
 		t.Run(kind, func(t *testing.T) {
@@ -107,6 +108,7 @@ func leave(full *Table, who int) float64 {
 // The average number of moves is within the limit at every cluster size. A single join or leave can exceed it from 75
 // members on, where members often reach the bound. See docs/adr/0004.
 func TestJoinAndLeaveMoveLittleElse(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	const mean, single = 1.2, 1.4
 	for kind, name := range names {

@@ -186,15 +186,12 @@ func startCluster(b *testing.B, size int, u presence.UserID, entries int) (nodes
 		nodes = append(nodes, startWithHistory(b, u, entries, now, join))
 		join = []string{nodes[0].Report().Gossip.Addr}
 	}
-	for slices.ContainsFunc(nodes, func(n *gatewaytest.Node) bool {
-		r := n.Report()
-		return r.Copies.Durability < size || r.Copies.Unsettled > 0 || !r.Shards.Settled
-	}) {
-		if time.Since(now) > 2*time.Minute {
-			b.Fatal("the nodes did not meet")
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	testkit.Eventually(b, "the nodes meet", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *gatewaytest.Node) bool {
+			r := n.Report()
+			return r.Copies.Durability < size || r.Copies.Unsettled > 0 || !r.Shards.Settled
+		})
+	})
 	return nodes
 }
 
@@ -221,13 +218,13 @@ func explainUnderLoad(b *testing.B, entries int) {
 	begun = time.Now()
 	load.Go(func() {
 		p.run(b, func(i int64) bool {
-			time.Sleep(time.Until(begun.Add(time.Duration(i-done) * gap)))
+			time.Sleep(time.Until(begun.Add(time.Duration(i-done) * gap))) // paces the load
 			return !over.Load()
 		})
 	})
 	var took, floor []float64
 	for i := range b.N {
-		time.Sleep(time.Until(begun.Add(time.Duration(i) * 50 * time.Millisecond)))
+		time.Sleep(time.Until(begun.Add(time.Duration(i) * 50 * time.Millisecond))) // paces the questions
 		asked := time.Now()
 		_, err := p.nodes[i%len(p.nodes)].Front.Actors.Read(b.Context(), u, u)
 		testkit.Must(b, err)

@@ -8,6 +8,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/internal/ending"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -59,6 +60,7 @@ func (w *world) wantEnding(cause ending.Cause, text string) {
 }
 
 func TestCauseIsKnownDuringTheGracePeriodAndAfterIt(t *testing.T) {
+	testkit.Slow(t)
 	inWorld(t, func(w *world) {
 		_, gateway, _ := w.threeNodes()
 		link := w.connectAt(gateway, "desk", presence.Desktop, quietConn{})
@@ -146,6 +148,7 @@ func TestDeathOfTheDevicesNodeIsNamed(t *testing.T) {
 }
 
 func TestLiveNodeIsNotBlamedForTheOwnersDeath(t *testing.T) {
+	testkit.Slow(t)
 	inWorld(t, func(w *world) {
 		owner, gateway, third := w.threeNodes()
 		w.connectAt(gateway, "desk", presence.Desktop, quietConn{}).ClosedBecause(ending.Closed)
@@ -161,6 +164,7 @@ func TestLiveNodeIsNotBlamedForTheOwnersDeath(t *testing.T) {
 }
 
 func TestCauseMovesWithTheUser(t *testing.T) {
+	testkit.Slow(t)
 	inWorld(t, func(w *world) {
 		owner, gateway, third := w.threeNodes()
 		w.connectAt(gateway, "desk", presence.Desktop, quietConn{}).ClosedBecause(ending.Disconnected)
@@ -178,6 +182,7 @@ func TestCauseMovesWithTheUser(t *testing.T) {
 func (quietConn) Move(actors.Hint) {}
 
 func TestShutdownOfTheDevicesNodeIsNamed(t *testing.T) {
+	testkit.Slow(t)
 	inWorld(t, func(w *world) {
 		owner, gateway, third := w.threeNodes()
 		w.connectAt(gateway, "desk", presence.Desktop, quietConn{})

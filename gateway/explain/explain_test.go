@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -97,6 +98,7 @@ func randomSteps(w *world, random *rand.Rand) []func() {
 }
 
 func TestEveryPastMomentIsExplainedAsItWasRead(t *testing.T) {
+	testkit.Slow(t)
 	inWorld(t, func(w *world) {
 		w.members(w.add())
 		random := rand.New(rand.NewPCG(1, 2))
@@ -165,6 +167,7 @@ func (w *world) pair() (owner, other *node) {
 }
 
 func TestHistoryOutlivesEveryNode(t *testing.T) {
+	testkit.Slow(t)
 	inWorld(t, func(w *world) {
 		owner, other := w.pair()
 		w.put(pbx, inACall, time.Hour)
@@ -183,6 +186,7 @@ func TestHistoryOutlivesEveryNode(t *testing.T) {
 }
 
 func TestReturningReplicaDoesNotUndoAnErasure(t *testing.T) {
+	testkit.Slow(t)
 	inWorld(t, func(w *world) {
 		away, other := w.pair()
 		link := w.connect("p1", presence.Mobile)

@@ -13,6 +13,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit/memnet"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/persistence"
@@ -25,14 +26,19 @@ var home = presence.TenantID{1}
 
 // network connects services that have real stores. They compare only when a test tells them to.
 type network struct {
+	memnet.Net[request]
 	t       testing.TB
 	members []*member
 
 	mu     sync.Mutex
-	older  bool                                     // the cluster also has a member of an earlier release
-	drop   func(to *member, msg proto.Message) bool // called before each delivery; may be nil
-	bytes  int                                      // of all requests and answers
+	older  bool // the cluster also has a member of an earlier release
+	bytes  int  // of all requests and answers
 	tables map[string]*topology.Table
+}
+
+type request struct {
+	msg   proto.Message
+	reply func(proto.Message)
 }
 
 type member struct {
@@ -61,6 +67,7 @@ func (n *network) add() *member {
 	m := &member{net: n, id: fmt.Sprint("n", len(n.members)), dir: n.t.TempDir()}
 	n.members = append(n.members, m)
 	m.open()
+	n.Attach(m.id, func(from string, r request) { m.handle(from, n.carry(r.msg), r.reply) })
 	n.t.Cleanup(m.close)
 	return m
 }
@@ -117,28 +124,19 @@ func (m *member) Table() *topology.Table {
 
 func (m *member) AskNode(id string, msg proto.Message, _ time.Duration, done func(any, error)) {
 	n := m.net
-	for _, to := range n.members {
-		if to.id != id {
-			continue
-		}
-		n.mu.Lock()
-		drop := n.drop
-		n.mu.Unlock()
-		if drop != nil && drop(to, msg) {
-			done(nil, messages.ErrTimeout)
-		} else {
-			to.handle(m.id, n.carry(msg), func(answer proto.Message) {
-				if status, refused := answer.(*messages.Status); refused { // as cluster.Node does
-					done(nil, status.Err())
-				} else {
-					done(n.carry(answer), nil)
-				}
-			})
-		}
-		return
+	if !n.Attached(id) {
+		n.t.Errorf("%T was sent to %s, which does not know it", msg, id)
 	}
-	n.t.Errorf("%T was sent to %s, which does not know it", msg, id)
-	done(nil, messages.ErrTimeout)
+	reply := func(answer proto.Message) {
+		if status, refused := answer.(*messages.Status); refused { // as cluster.Node does
+			done(nil, status.Err())
+		} else {
+			done(n.carry(answer), nil)
+		}
+	}
+	if !n.Deliver(m.id, id, request{msg, reply}) {
+		done(nil, messages.ErrTimeout)
+	}
 }
 
 func (n *network) carry(msg proto.Message) proto.Message {
@@ -152,16 +150,10 @@ func (n *network) carry(msg proto.Message) proto.Message {
 	return proto.Clone(msg)
 }
 
-func (n *network) setDrop(drop func(to *member, msg proto.Message) bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.drop = drop
-}
-
 // heal ends all faults and lets the members compare, sweep, and agree on the result.
 func (n *network) heal() {
 	n.t.Helper()
-	n.setDrop(nil)
+	n.Lose(nil)
 	for _, m := range n.members {
 		m.side = 0
 	}

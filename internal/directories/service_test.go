@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -97,13 +98,13 @@ func TestAChangeIsEverywhereWhenApplyReturns(t *testing.T) {
 
 func TestAChangeIsNotAcknowledgedFromOneDisk(t *testing.T) {
 	net, ms := newNetwork(t, 3)
-	net.setDrop(func(*member, proto.Message) bool { return true })
+	net.Lose(func(_, _ string, _ request) bool { return true })
 	for range 2 { // the repetition writes nothing
 		if _, err := ms[0].Apply(t.Context(), home, person(0, "ann")); !errors.Is(err, messages.ErrUnconfirmed) {
 			t.Fatalf("without another member: %v", err)
 		}
 	}
-	net.setDrop(func(to *member, _ proto.Message) bool { return to == ms[2] })
+	net.Lose(func(_, to string, _ request) bool { return to == ms[2].id })
 	ms[0].apply(person(1, "bob"))
 	if ms[0].apply(person(0, "ann")); ms[1].name(0) != "ann" {
 		t.Error("the repetition was acknowledged without a second copy")
@@ -182,9 +183,9 @@ func TestANodeThatWasAwayResurrectsNobody(t *testing.T) {
 
 func TestAMembershipWaitsForItsPerson(t *testing.T) {
 	net, ms := newNetwork(t, 2)
-	net.setDrop(func(*member, proto.Message) bool { return true })
+	net.Lose(func(_, _ string, _ request) bool { return true })
 	_, _ = ms[0].Apply(t.Context(), home, person(0, "ann"))
-	net.setDrop(nil)
+	net.Lose(nil)
 	ms[0].apply(join(0))
 	ms[1].side = 1
 	ms[1].compare()
@@ -220,7 +221,7 @@ func TestCatchUpNeverShowsHalfAChange(t *testing.T) {
 	requests := 0
 	atThirdRequest := func(f func() (drop bool)) {
 		requests = 0
-		net.setDrop(func(*member, proto.Message) bool { requests++; return requests == 3 && f() })
+		net.Lose(func(_, _ string, _ request) bool { requests++; return requests == 3 && f() })
 	}
 	atThirdRequest(func() bool { return true })
 	if err := ms[1].catchUp(ms[1].find(home), ms[0].id); err == nil || ms[1].onDisk("first") != 0 {
@@ -245,9 +246,7 @@ func TestANewNodeIsReadyWithEverything(t *testing.T) {
 		t.Errorf("a write before the node is ready: %v", err)
 	}
 	m.Start()
-	for deadline := time.Now().Add(time.Minute); m.Ready() != nil && time.Now().Before(deadline); {
-		<-time.After(time.Millisecond)
-	}
+	testkit.Await(t, m.Ready)
 	for n := range 9 {
 		if data, _, err := m.Photo(user(n)); !bytes.Equal(data, large) {
 			t.Errorf("photo %d: %v", n, err)

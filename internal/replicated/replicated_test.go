@@ -18,6 +18,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/testkit/memnet"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/wheel"
@@ -85,9 +86,14 @@ func validate(rows []badge) iter.Seq2[badge, error] {
 }
 
 type network struct {
+	memnet.Net[request]
 	t     *testing.T
 	wheel *wheel.Wheel
-	nodes sync.Map // *node by ID
+}
+
+type request struct {
+	msg   proto.Message
+	reply func(any)
 }
 
 // node implements Node. Its disk belongs to its first table.
@@ -98,7 +104,7 @@ type node struct {
 	tables  [2]*Table[string, badge]
 	members atomic.Pointer[topology.Table]
 
-	silent, diskFull                       atomic.Bool
+	diskFull                               atomic.Bool
 	requests                               [2]atomic.Int64 // received, by table
 	dropped, panics, firstSynced, reported atomic.Int64
 
@@ -110,6 +116,7 @@ func inNetwork(t *testing.T, f func(*testing.T, *network)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &network{t: t, wheel: wheel.New(wheel.DefaultTick, wheel.DefaultSlots)}
 		n.wheel.Start(t.Context())
+		defer n.Close()
 		f(t, n)
 	})
 }
@@ -129,7 +136,7 @@ func (n *network) add(id string, stored ...badge) *node {
 	x.tables = [2]*Table[string, badge]{NewTable(x.sync, first, stored), NewTable(x.sync, second, nil)}
 	x.sync.Start()
 	n.t.Cleanup(x.sync.Close)
-	n.nodes.Store(id, x)
+	n.Attach(id, x.answer)
 	return x
 }
 
@@ -199,32 +206,24 @@ func (x *node) Go(f func()) {
 }
 
 func (x *node) AskNode(id string, msg proto.Message, timeout time.Duration, done func(any, error)) {
-	found, _ := x.net.nodes.Load(id)
-	to := found.(*node)
-	delay, finish := latency, func() { to.answer(msg, func(a any) { done(a, nil) }) }
-	if to.silent.Load() {
-		delay, finish = timeout, func() { done(nil, messages.ErrTimeout) }
+	if !x.net.Reaches(x.id, id) {
+		time.AfterFunc(timeout, func() { done(nil, messages.ErrTimeout) })
+		return
 	}
-	go func() {
-		select {
-		case <-time.After(delay):
-			finish()
-		case <-x.net.t.Context().Done():
-		}
-	}()
+	x.net.Post(x.id, id, request{msg, func(a any) { done(a, nil) }}, latency)
 }
 
-func (x *node) answer(msg proto.Message, reply func(any)) {
-	switch m := msg.(type) {
+func (x *node) answer(_ string, r request) {
+	switch m := r.msg.(type) {
 	case pushBadges:
-		x.tables[0].Receive(validate(m.rows), func(err error) { reply(pushAnswer{err}) })
+		x.tables[0].Receive(validate(m.rows), func(err error) { r.reply(pushAnswer{err}) })
 	case listBadges:
 		x.requests[m.table].Add(1)
 		page := badgePage{secondSum: x.tables[1].Sum()}
 		if m.after != "" || m.sum != x.tables[m.table].Sum() {
 			page.rows, page.more = PageAfter(x.tables[m.table], m.after, func(b badge) (badge, error) { return b, nil })
 		}
-		reply(page)
+		r.reply(page)
 	}
 }
 
@@ -290,7 +289,7 @@ func TestMergeGivesTheSameTableInAnyOrder(t *testing.T) {
 func TestPushSucceedsOnceOneMemberHasStoredTheRow(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes, b := n.start(3), badge{name: "a", version: 1}
-		nodes[2].silent.Store(true)
+		n.Detach(nodes[2].id)
 		begun := time.Now()
 		if err := nodes[0].push(b); err != nil || time.Since(begun) != latency || nodes[1].stored()["a"] != b {
 			t.Errorf("Push returned %v after %v, and n2 stored %v", err, time.Since(begun), nodes[1].stored())
@@ -307,7 +306,7 @@ func TestPushFailsOnlyIfThereAreMembersAndNoneStoresTheRow(t *testing.T) {
 		nodes, alone := n.start(3), n.add("n4")
 		join(alone)
 		nodes[1].diskFull.Store(true)
-		nodes[2].silent.Store(true)
+		n.Detach(nodes[2].id)
 		if err := nodes[0].push(badge{name: "a", version: 1}); !errors.Is(err, messages.ErrTimeout) {
 			t.Errorf("got %v, want ErrTimeout", err)
 		}
@@ -409,7 +408,7 @@ func TestSyncedNodeFetchesFromANewMemberAtOnce(t *testing.T) {
 func TestSilentMemberDelaysReadinessForALimitedTimeAndIsRetried(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		silent, late := n.add("n1", badge{name: "a", version: 1}), n.add("n2")
-		silent.silent.Store(true)
+		n.Detach(silent.id)
 		join(silent, late)
 		begun, waited := time.Now(), make(chan time.Duration)
 		late.sync.WhenSynced(func() { waited <- time.Since(begun) })
@@ -419,7 +418,7 @@ func TestSilentMemberDelaysReadinessForALimitedTimeAndIsRetried(t *testing.T) {
 		if wait(SilenceTimeout); !late.sync.Ready() || late.sync.SyncedOnce() {
 			t.Errorf("ready: %v, synced: %v; want ready but not synced", late.sync.Ready(), late.sync.SyncedOnce())
 		}
-		silent.silent.Store(false)
+		n.Attach(silent.id, silent.answer)
 		if wait(RequestTimeout + 2*retryInterval); !late.sync.SyncedOnce() || len(late.tables[0].Rows()) != 1 {
 			t.Errorf("after the member answered: synced: %v, rows %v", late.sync.SyncedOnce(), late.tables[0].Rows())
 		}

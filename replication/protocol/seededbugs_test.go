@@ -21,6 +21,7 @@ var seededBugs = map[string]struct {
 }
 
 func TestSeededBugsAreFound(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	for name, c := range seededBugs {
 		t.Run(name, func(t *testing.T) {

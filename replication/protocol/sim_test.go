@@ -23,6 +23,9 @@ func number(name string, otherwise uint64) uint64 {
 	return otherwise
 }
 
+// defaultSeeds is how many seeds TestAnyHistory plays. The build tag long raises it.
+var defaultSeeds = 200
+
 // TestAnyHistory plays many seeds: ROLLCALL_SIM_SEEDS is how many,
 // ROLLCALL_SIM_FIRST the first; ROLLCALL_SIM_SEED plays a single one.
 func TestAnyHistory(t *testing.T) {
@@ -31,7 +34,7 @@ func TestAnyHistory(t *testing.T) {
 		report(t, seed, seededBug{})
 		return
 	}
-	first, n := number("ROLLCALL_SIM_FIRST", 1), number("ROLLCALL_SIM_SEEDS", 200)
+	first, n := number("ROLLCALL_SIM_FIRST", 1), number("ROLLCALL_SIM_SEEDS", uint64(testkit.Size(defaultSeeds, 10)))
 	var played atomic.Uint64
 	for part := range uint64(players) {
 		t.Run("part "+strconv.FormatUint(part+1, 10), func(t *testing.T) {

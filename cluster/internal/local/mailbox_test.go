@@ -5,7 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -102,6 +101,11 @@ func TestPanicKeepsTheOrderOfEachSender(t *testing.T) {
 	n := startRuntime(t, l.spawn())
 	a := User(userN(1))
 	const each, senders = 2000, 4
+	tell := func(msg any) {
+		if err := testkit.Poll(testkit.MaxWait, func() error { return n.tell(a, msg) }); err != nil {
+			t.Error(err)
+		}
+	}
 	var wg sync.WaitGroup
 	for s := range senders {
 		wg.Go(func() {
@@ -109,13 +113,9 @@ func TestPanicKeepsTheOrderOfEachSender(t *testing.T) {
 				if i%50 == 0 {
 					c := crash{make(chan struct{}), make(chan struct{})}
 					close(c.goOn)
-					for n.tell(a, c) != nil {
-						time.Sleep(time.Millisecond)
-					}
+					tell(c)
 				}
-				for n.tell(a, numbered{s, i}) != nil {
-					time.Sleep(time.Millisecond)
-				}
+				tell(numbered{s, i})
 			}
 		})
 	}

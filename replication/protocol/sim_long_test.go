@@ -1,0 +1,5 @@
+//go:build long
+
+package protocol
+
+func init() { defaultSeeds = 20_000 }
