@@ -1,3 +1,5 @@
+//go:build long
+
 package clustertest
 
 import (
@@ -10,11 +12,16 @@ import (
 	"time"
 
 	"rollcall/cluster/peers"
+	"rollcall/internal/testkit"
 )
 
 // TestFirstReleaseIsLeftAlone: a later release that does not understand the first
 // one any more gets no shard from it, and says why, until it is gone.
 func TestFirstReleaseIsLeftAlone(t *testing.T) {
+	t.Run(firstRelease, testFirstReleaseIsLeftAlone)
+}
+
+func testFirstReleaseIsLeftAlone(t *testing.T) {
 	r := startRelease(t, firstRelease, 1)
 	program, err := buildAhead(t.TempDir())
 	if err != nil {
@@ -28,20 +35,18 @@ func TestFirstReleaseIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	reason := fmt.Sprintf("speaks version 2 of the protocol between nodes, and this node %d and later", peers.Protocol+1)
-	if err := poll(maxWait, func() error { return keepsOut(ahead, reason) }); err != nil {
+	if err := testkit.Poll(maxWait, func() error { return keepsOut(ahead, reason) }); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(pollEvery) {
+	testkit.Must(t, throughout(3*time.Second, func() error {
 		v, err := r.node.view()
 		if err == nil && (len(v.live()) != 1 || v.Shards.Served != v.Shards.Total) {
 			err = fmt.Errorf("the first release has given it something: %+v", v)
 		}
-		if err := errors.Join(err, keepsOut(ahead, reason)); err != nil {
-			t.Fatal(err)
-		}
-	}
+		return errors.Join(err, keepsOut(ahead, reason))
+	}))
 	r.stop(t)
-	if err := poll(maxWait, ahead.ready); err != nil {
+	if err := testkit.Poll(maxWait, ahead.ready); err != nil {
 		t.Errorf("the first release is gone: %v", err)
 	}
 }
@@ -74,5 +79,5 @@ func buildAhead(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return build("ahead", "-overlay", overlay)
+	return buildWith(overlay, filepath.Join(dir, "node"))
 }

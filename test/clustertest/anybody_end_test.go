@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -35,10 +36,12 @@ func (a *anybody) end() {
 		kind breach
 		look func() error
 	}{
-		{disagree, func() error { return errors.Join(a.cluster.agreed(restTime), poll(restTime, a.cluster.unsettled)) }},
+		{disagree, func() error {
+			return errors.Join(a.cluster.agreed(restTime), testkit.Poll(restTime, a.cluster.unsettled))
+		}},
 		{hiddenShown, a.hidden},
-		{ackedMissing, func() error { return poll(agreeTime, a.missing) }},
-		{showDiffer, func() error { return poll(agreeTime, a.same) }},
+		{ackedMissing, func() error { return testkit.Poll(agreeTime, a.missing) }},
+		{showDiffer, func() error { return testkit.Poll(agreeTime, a.same) }},
 		{unsound, a.checkRunning},
 		{unrestored, a.restores},
 	}
@@ -68,7 +71,7 @@ func (a *anybody) read(n *node, as calls.Call, names []string) ([]messages.ItemJ
 	}
 	ask := &request{json: string(encoded(map[string]any{"users": names})), token: a.tokenOf(&as)}
 	var text []byte
-	err := poll(agreeTime, func() (err error) { // a reader may ask ten times a second
+	err := testkit.Poll(agreeTime, func() (err error) { // a reader may ask ten times a second
 		text, err = fetch(a.ctx, a.http, "http://"+n.address(clientPort)+"/v1/presence", ask)
 		return err
 	})
@@ -308,7 +311,7 @@ func (a *anybody) restores() error {
 	if err := n.start(a.cluster.program); err != nil {
 		return err
 	}
-	if err := poll(maxWait, n.ready); err != nil {
+	if err := testkit.Poll(maxWait, n.ready); err != nil {
 		return err
 	}
 	after, err := a.shows(n)

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/test/clustertest/calls"
 )
 
@@ -102,7 +103,7 @@ func (a *anybody) relieve() {
 	a.begin(c.Node, false)
 	err := n.free()
 	if err == nil {
-		err = poll(lowTime, n.saying("disk space has recovered"))
+		err = testkit.Poll(lowTime, n.saying("disk space has recovered"))
 	}
 	if err != nil {
 		a.stuck(n, c, err)
@@ -126,7 +127,7 @@ func (a *anybody) hit(n *node, what string) error {
 		if err := n.fill(nearlyFull); err != nil {
 			return err
 		}
-		return poll(lowTime, n.saying("disk space is low"))
+		return testkit.Poll(lowTime, n.saying("disk space is low"))
 	}
 	program := a.cluster.program
 	var err error

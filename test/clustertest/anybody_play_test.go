@@ -153,7 +153,7 @@ func (a *anybody) ended() bool {
 			last, told := slices.Clone(a.recent), a.found.has(nodeEnded)
 			a.mu.Unlock()
 			if !told {
-				a.find(nodeEnded, n.lastWords(), "%s has ended by itself: %v\n%s\nthe last calls:\n\t%s", n.name, n.err, n.tail(1500), strings.Join(last, "\n\t"))
+				a.find(nodeEnded, n.lastWords(), "%s has ended by itself: %v\n%s\nthe last calls:\n\t%s", n.name, n.exit(), n.tail(1500), strings.Join(last, "\n\t"))
 			}
 			return true
 		}

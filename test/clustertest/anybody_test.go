@@ -9,56 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"rollcall/internal/testkit"
 	"rollcall/test/clustertest/calls"
 )
-
-// TestClusterAnybody makes legal calls of every kind at three nodes, with faults
-// between them: the plan of a seed, of one after the other for as long as it is
-// told, or one that is played again. Then it looks at what they have left.
-func TestClusterAnybody(t *testing.T) {
-	if !*runShort && !*runFull && *anybodyFor == 0 && *anybodyPlan == "" {
-		t.Skip("real processes run with -clustertest.short or -clustertest.full: make cluster-test-short, make fuzz-user") //nolint:forbidigo // CI runs it in make cluster-test-short
-	}
-	removeLeftovers()
-	r := &rehearsal{t: t, net: newNetwork(), without: regexp.MustCompile("(?i)" + *anybodyWithout)}
-	t.Cleanup(func() {
-		if err := r.net.close(); err != nil {
-			t.Error(err)
-		}
-	})
-	defer interruptible(r.net)()
-	if *anybodyPlan != "" {
-		r.again(*anybodyPlan)
-		return
-	}
-	began, faults := time.Now(), possible(t)
-	for seed := *anybodySeed; ; seed++ {
-		progress("seed %d", seed)
-		r.rehearse(fmt.Sprintf("SEED=%d", seed), calls.Make(seed, faults))
-		if t.Failed() || time.Since(began) > *anybodyFor {
-			return
-		}
-	}
-}
-
-// possible are the faults that can be made on this machine. Each fault that
-// cannot is reported as a skipped subtest, which fails in CI.
-func possible(t *testing.T) []string {
-	all := []string{calls.Restart, calls.Kill, calls.Drain}
-	add := func(fault, lack string) {
-		if lack == "" {
-			all = append(all, fault)
-			return
-		}
-		t.Run(fault, func(t *testing.T) { testkit.LeaveOut(t, "%s", lack) })
-	}
-	add(calls.Broken, traceable())
-	add(calls.Full, mountable(t.TempDir()))
-	return all
-}
 
 // rehearsal plays plans, each with nodes of its own.
 type rehearsal struct {
@@ -69,15 +22,17 @@ type rehearsal struct {
 
 // rehearse plays a plan. What goes wrong is told with the fewest calls that show
 // it.
-func (r *rehearsal) rehearse(name string, plan []calls.Call) {
+func (r *rehearsal) rehearse(seed uint64, plan []calls.Call) {
+	flags := []string{fmt.Sprint("-clustertest.seed=", seed)}
 	if *anybodyWithout != "" {
+		flags = append(flags, "-clustertest.without='"+*anybodyWithout+"'")
 		plan = slices.DeleteFunc(plan, func(c calls.Call) bool { return r.without.MatchString(c.Whole()) })
 	}
 	found := r.play(plan)
 	if len(found) == 0 {
 		return
 	}
-	r.t.Errorf("%s: %s", name, found)
+	r.t.Errorf("seed %d: %s", seed, found)
 	least := r.least(plan, found)
 	file, err := keepPlan(least)
 	if err != nil {
@@ -87,8 +42,9 @@ func (r *rehearsal) rehearse(name string, plan []calls.Call) {
 	for i := range least {
 		fmt.Fprintf(&text, "\t%s\n", &least[i])
 	}
-	r.t.Errorf("%s with %d of %d calls:\n%s\tthese again: make fuzz-user PLAN=%s\n\tall again: make fuzz-user SECONDS=0 %s",
-		found.main().kind, len(least), len(plan), &text, file, name)
+	r.t.Errorf("%s with %d of %d calls:\n%s\tthese again: %s\n\tall again: %s",
+		found.main().kind, len(least), len(plan), &text,
+		repeatCommand("TestClusterAnybody", "-clustertest.plan="+file), repeatCommand("TestClusterAnybody", flags...))
 }
 
 // again plays a plan that was kept.

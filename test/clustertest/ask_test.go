@@ -8,6 +8,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"rollcall/internal/testkit"
 )
 
 // request is what is sent: an empty method is POST where there is a body, else
@@ -78,7 +80,7 @@ func refused(status int, answer []byte) *refusal {
 // ask is fetch by a client that repeats a request after 429 and 503, as the protocol tells it to.
 func (c *cluster) ask(ctx context.Context, url string, r *request) (answer []byte, err error) {
 	patient := &http.Client{Transport: c.http.Transport, Timeout: maxWait}
-	_ = poll(maxWait, func() error { // err is its last error
+	_ = testkit.Poll(maxWait, func() error { // err is its last error
 		answer, err = fetch(ctx, patient, url, r)
 		if status := statusOf(err); status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
 			return err

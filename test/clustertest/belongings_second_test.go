@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // This file has the belongings that the second release added: settings, erasures, revocations,
@@ -123,7 +125,7 @@ func (b *belongings) stillCalled(ctx context.Context, n *node, most time.Duratio
 	if err := b.publish(ctx, n, subscribed, fmt.Sprintf(`{"source":"preferred","availability":%q}`, state)); err != nil {
 		return err
 	}
-	return poll(most, func() error {
+	return testkit.Poll(most, func() error {
 		want, err := b.shown(ctx, n, subscribed)
 		got := b.cluster.receiver.newestOf(receivedBy{b.subscription, clientState})
 		if err == nil && (want.Availability != state || !strings.HasPrefix(got, want.Version+"_")) {
@@ -183,8 +185,8 @@ func (b *belongings) subscribe(ctx context.Context, n *node, who int) (string, e
 
 // ownPresence is a part of what people read of themselves.
 type ownPresence struct {
-	Availability, Version string
-	Note                  struct{ Content string }
+	Availability, Activity, Version string
+	Note                            struct{ Content string }
 }
 
 func (b *belongings) shown(ctx context.Context, n *node, who int) (ownPresence, error) {

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // belongings are what the people of a tenant have said of themselves, with
@@ -75,11 +77,9 @@ func bring(ctx context.Context, c *cluster, n *node, number int, second bool) (*
 	all := sayings(time.Now())
 	for i, texts := range all {
 		if i == len(all)/2 {
-			lines, err := b.feed(ctx, n, feedStart)
-			if err != nil || len(lines) == 0 {
-				return nil, fmt.Errorf("%d changes after %d people: %w", len(lines), i, err)
+			if err := testkit.Poll(maxWait, func() error { return b.markMiddle(ctx, n) }); err != nil {
+				return nil, err
 			}
-			b.middle = lines[len(lines)-1].Token
 		}
 		for _, text := range texts {
 			if _, err := c.ask(ctx, n.url("/v1/publish"), &request{json: text, token: b.person(i)}); err != nil {
@@ -110,6 +110,22 @@ func bring(ctx context.Context, c *cluster, n *node, number int, second bool) (*
 	}
 	defer s.close()
 	return b, s.replace(ctx, []string{userMRI(4), userMRI(5), farTenant + "/" + userMRI(6)})
+}
+
+// markMiddle takes the token of the latest change, and returns an error unless every node resumes from it. A node that
+// has just started may not know yet where the others' feeds stand, and they answer resync to its tokens.
+func (b *belongings) markMiddle(ctx context.Context, n *node) error {
+	lines, err := b.feed(ctx, n, feedStart)
+	if err != nil || len(lines) == 0 {
+		return errors.Join(errors.New("the feed has no change"), err)
+	}
+	b.middle = lines[len(lines)-1].Token
+	for _, other := range b.cluster.answering() {
+		if _, err := b.feed(ctx, other, b.middle); err != nil {
+			return fmt.Errorf("%s, with a token of %s: %w", other.name, n.name, err)
+		}
+	}
+	return nil
 }
 
 func (n *node) url(path string) string { return "http://" + n.address(clientPort) + path }
@@ -195,16 +211,23 @@ func (b *belongings) feed(ctx context.Context, n *node, after string) (lines []c
 type memory struct {
 	*belongings
 	said, fed, history map[string]any
+	third              *thirdBelongings // nil if a node may run an older release
 }
 
-// remember stores belongings through a node and reads them back.
-func remember(ctx context.Context, c *cluster, n *node, number int, second bool) (*memory, error) {
+// remember stores belongings of every kind that the cluster's oldest release knows through a node, and reads them back.
+func remember(ctx context.Context, c *cluster, n *node, number int) (*memory, error) {
+	second := atLeast(c.oldest, secondRelease)
 	b, err := bring(ctx, c, n, number, second)
 	if err != nil {
 		return nil, err
 	}
 	m := &memory{belongings: b}
-	return m, poll(maxWait, func() error {
+	if atLeast(c.oldest, thirdRelease) {
+		if m.third, err = rememberThird(ctx, c, n, number); err != nil {
+			return nil, err
+		}
+	}
+	return m, testkit.Poll(maxWait, func() error {
 		var errs [3]error
 		m.said, errs[0] = b.found(ctx, n)
 		if errs[0] == nil && second && strings.Contains(fmt.Sprint(m.said), "lastActive:") {
@@ -219,6 +242,9 @@ func remember(ctx context.Context, c *cluster, n *node, number int, second bool)
 // backedUpAt returns an error unless the node has all that a backup holds.
 func (m *memory) backedUpAt(ctx context.Context, n *node) error {
 	said, err := m.found(ctx, n)
+	if m.third != nil {
+		err = errors.Join(err, m.third.keptAt(ctx, n))
+	}
 	return errors.Join(err, few(lacking(m.said, said, "")))
 }
 
@@ -234,7 +260,7 @@ func (p *scene) store(nodes []*node) error {
 	first := len(p.memories)
 	p.memories = append(p.memories, make([]*memory, len(nodes))...)
 	return concurrently(len(nodes), func(i int) (err error) {
-		p.memories[first+i], err = remember(p.t.Context(), p.cluster, nodes[i], first+i+1, true)
+		p.memories[first+i], err = remember(p.t.Context(), p.cluster, nodes[i], first+i+1)
 		return err
 	})
 }
@@ -248,7 +274,7 @@ func (p *scene) intact(most time.Duration) error {
 	return concurrently(len(p.memories), func(i int) error {
 		m := p.memories[i]
 		for _, n := range nodes {
-			if err := poll(most, func() error { return m.wholeAt(p.t.Context(), n) }); err != nil {
+			if err := testkit.Poll(most, func() error { return m.wholeAt(p.t.Context(), n) }); err != nil {
 				return fmt.Errorf("tenant %s at %s: %w", m.tenant, n.name, err)
 			}
 		}

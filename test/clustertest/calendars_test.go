@@ -1,3 +1,5 @@
+//go:build long
+
 package clustertest
 
 import (
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -21,6 +24,10 @@ type calendarUsers struct {
 
 // TestReleaseKeyedCalendars upgrades the last node of the second release, rolls it back and upgrades it again.
 func TestReleaseKeyedCalendars(t *testing.T) {
+	t.Run(secondRelease, testReleaseKeyedCalendars)
+}
+
+func testReleaseKeyedCalendars(t *testing.T) {
 	c := &calendarUsers{release: startRelease(t, secondRelease, 3), t: t}
 	for i, n := range c.cluster.nodes {
 		w, err := newCrossWriter(t.Context(), c.cluster, n, i)
@@ -40,7 +47,7 @@ func TestReleaseKeyedCalendars(t *testing.T) {
 	c.publish(current, "", "meeting", 24*time.Hour)
 	c.publish(current, "work", "meeting", 3*time.Second)
 	c.stop(t) // hands the first user over, whose meeting then begins although nobody asks for the user
-	c.must(poll(maxWait, func() error {
+	c.must(testkit.Poll(maxWait, func() error {
 		lines, err := c.users[0].feed(t.Context(), current, feedStart)
 		if err == nil && !strings.Contains(fmt.Sprint(lines), "InAMeeting") {
 			err = fmt.Errorf("the feed has no meeting: %v", lines)
@@ -90,7 +97,7 @@ func (c *calendarUsers) show(activities ...string) {
 	c.t.Helper()
 	for _, n := range c.cluster.nodes {
 		for i, w := range c.users {
-			c.must(poll(maxWait, func() error {
+			c.must(testkit.Poll(maxWait, func() error {
 				text, err := c.cluster.ask(w.ctx, n.url("/v1/presence?user="+userMRI(w.who)), &request{token: w.person(w.who)})
 				if err == nil && !strings.Contains(string(text), `"activity":"`+activities[i]+`"`) {
 					err = fmt.Errorf("%s shows user %d as %s, want %s", n.name, i, text, activities[i])

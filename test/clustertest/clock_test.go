@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // Nodes whose clocks are set are built with another time.Now, as libraries that
@@ -82,7 +84,7 @@ var builtClocked = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return build("clocked", "-overlay", overlay)
+	return buildWith(overlay, inRepository("bin", "node-clocked"))
 })
 
 // folder is where a package's files are.
@@ -171,7 +173,7 @@ func (p *scene) setClock(name string, ahead time.Duration, percent int) error {
 	if err != nil || !n.alive() || percent > 0 {
 		return nil // it comes later, with this clock
 	}
-	return poll(5*time.Second, func() error { return n.shows(ahead) })
+	return testkit.Poll(5*time.Second, func() error { return n.shows(ahead) })
 }
 
 // shows is whether the node's clock is so far ahead, by the date of its answers.
@@ -197,7 +199,7 @@ func (p *scene) unfit(n *node, most time.Duration) error {
 		return err
 	}
 	delete(p.down, n.name) // and it is still not to be asked: hit
-	return poll(most, func() error {
+	return testkit.Poll(most, func() error {
 		err := n.ready()
 		switch {
 		case err == nil:

@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"rollcall/cluster/devca"
+	"rollcall/internal/testkit"
 )
 
 // cluster is the nodes of one scenario.
@@ -33,6 +33,7 @@ type cluster struct {
 	delays map[string]time.Duration // of what nodes send, by name
 
 	releases map[string]string // the commit whose program a node runs, by name; none: today's program
+	oldest   string            // the oldest release that any node runs at some time
 	env      []string          // more variables for nodes and for commands
 	receiver *receiver         // of webhooks; nil unless the scenario stores belongings
 
@@ -57,8 +58,12 @@ func newCluster(net *network, dir string, s *script) (*cluster, error) {
 	}
 	h := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	c := &cluster{net: net, issuer: i, dir: dir, program: path, name: "test", http: h, roles: map[string]string{}, delays: map[string]time.Duration{}, releases: map[string]string{}}
+	c.oldest = s.oldest
 	if s.stores {
 		err = c.allowBelongings()
+	}
+	if s.page {
+		c.env = append(c.env, pageSettings...)
 	}
 	return c, err
 }
@@ -173,7 +178,7 @@ func (c *cluster) agreed(most time.Duration) error { return c.listing(most, true
 
 // listing is agreed; unless settled is asked for, shards may be on their way.
 func (c *cluster) listing(most time.Duration, settled bool) error {
-	return poll(most, func() error {
+	return testkit.Poll(most, func() error {
 		live := 0
 		for _, n := range c.nodes {
 			if n.alive() {
@@ -254,7 +259,7 @@ func (c *cluster) answering() []*node {
 
 // unlisted waits until no node that can be reached lists any of those any more.
 func (c *cluster) unlisted(gone []*node, most time.Duration) error {
-	return poll(most, func() error {
+	return testkit.Poll(most, func() error {
 		for _, n := range c.nodes {
 			if !n.reachable() {
 				continue
@@ -273,19 +278,16 @@ func (c *cluster) unlisted(gone []*node, most time.Duration) error {
 	})
 }
 
-// poll tries until there is no error, at most for a while.
-func poll(most time.Duration, f func() error) error {
-	deadline := time.Now().Add(most)
-	for {
-		err := f()
-		if err == nil {
+// throughout checks a condition for the given time, and returns its first error.
+func throughout(d time.Duration, check func() error) (err error) {
+	holds := errors.New("the condition holds")
+	_ = testkit.Poll(d, func() error { // it waits for a violation
+		if err = check(); err != nil {
 			return nil
 		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("not within %s: %w", most, err)
-		}
-		time.Sleep(pollEvery) // between two looks at a condition with a deadline
-	}
+		return holds
+	})
+	return err
 }
 
 // close ends every process and takes the places away.
@@ -293,8 +295,7 @@ func (c *cluster) close() error {
 	var errs []error
 	for _, n := range c.nodes {
 		if n.alive() {
-			_ = n.signal(syscall.SIGKILL) // it may have ended just now
-			<-n.end
+			n.process.Kill()
 		}
 	}
 	if c.receiver != nil {

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -21,12 +23,16 @@ const crossTime = 10 * time.Second
 // can write to owners of the other, and that neither release's timestamps shut out the other's.
 func (p *scene) crosswrite() error {
 	p.rounds++
-	nodes, kinds := p.cluster.answering(), sorted(switches)
+	known := maps.Clone(switches)
+	if atLeast(p.cluster.oldest, thirdRelease) {
+		maps.Copy(known, thirdSwitches)
+	}
+	nodes, kinds := p.cluster.answering(), sorted(known)
 	return concurrently(len(nodes)*len(kinds), func(i int) error {
 		owner, kind := nodes[i%len(nodes)], kinds[i/len(nodes)]
 		w, err := newCrossWriter(p.t.Context(), p.cluster, owner, p.rounds<<8|i)
 		if err == nil {
-			err = w.toggle(switches[kind], nodes)
+			err = w.toggle(known[kind], nodes)
 		}
 		if err != nil {
 			return fmt.Errorf("%s, owned by %s: %w", kind, owner.name, err)
@@ -38,8 +44,9 @@ func (p *scene) crosswrite() error {
 // crossWriter is the only user of a tenant. One node owns both the user and the tenant's policy.
 type crossWriter struct {
 	belongings
-	ctx context.Context
-	who int
+	ctx  context.Context
+	who  int
+	made struct{ ID, Secret string } // the latest key or link
 }
 
 func newCrossWriter(ctx context.Context, c *cluster, owner *node, number int) (*crossWriter, error) {
@@ -62,7 +69,7 @@ func newCrossWriter(ctx context.Context, c *cluster, owner *node, number int) (*
 			return nil, err
 		}
 		if owns(presence.UserID{Tenant: id}) && owns(presence.UserID{Tenant: id, MRI: userMRI(who)}) {
-			return &crossWriter{belongings{cluster: c, tenant: text}, ctx, who}, nil
+			return &crossWriter{belongings: belongings{cluster: c, tenant: text}, ctx: ctx, who: who}, nil
 		}
 	}
 	return nil, fmt.Errorf("%s owns nobody", owner.name)
@@ -75,7 +82,7 @@ func (w *crossWriter) toggle(s valueSwitch, gateways []*node) error {
 		if err := s.set(w, through, on); err != nil {
 			return fmt.Errorf("write %d, through %s: %w", i+1, through.name, err)
 		}
-		err := poll(crossTime, func() error {
+		err := testkit.Poll(crossTime, func() error {
 			got, err := s.get(w, next)
 			if err == nil && got != on {
 				err = fmt.Errorf("got %t, want %t", got, on)
@@ -95,6 +102,7 @@ type valueSwitch struct {
 	get func(w *crossWriter, n *node) (bool, error)
 }
 
+// switches are the writes that the second release knows.
 var switches = map[string]valueSwitch{
 	"note": {
 		func(w *crossWriter, n *node, on bool) error {

@@ -2,14 +2,11 @@ package clustertest
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"sync"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // cable joins a node to the bridge where frames are to be on their way for a
@@ -49,23 +46,6 @@ func (c *cable) close() error {
 	return err
 }
 
-// openTap makes a device that is there until the file is closed.
-func openTap(name string) (*os.File, error) {
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, fmt.Errorf("/dev/net/tun: %w", err)
-	}
-	ask, err := unix.NewIfreq(name)
-	if err == nil {
-		ask.SetUint16(unix.IFF_TAP | unix.IFF_NO_PI)
-		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, ask)
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("make the tap %s: %w", name, err), unix.Close(fd))
-	}
-	return os.NewFile(uintptr(fd), name), nil
-}
-
 type packet struct {
 	data []byte
 	due  time.Time
@@ -78,8 +58,8 @@ func (c *cable) carry(from, to *os.File, delay time.Duration) {
 	defer close(way)
 	c.wg.Go(func() {
 		for f := range way {
-			time.Sleep(time.Until(f.due))
-			_, _ = to.Write(f.data) // the end may be down: lost
+			time.Sleep(time.Until(f.due)) // the delay is the fault
+			_, _ = to.Write(f.data)       // the end may be down: lost
 		}
 	})
 	data := make([]byte, 1<<16)

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"rollcall/internal/testkit/nodetest"
 )
 
 const killSignal = syscall.SIGKILL
@@ -20,7 +20,7 @@ const filler = "filler" // beside the store's own files, as a log that has grown
 
 // fill leaves so many MiB free on a node's disk.
 func (n *node) fill(leave int) error {
-	free, err := n.room()
+	free, err := freeBytes(n.data)
 	if err != nil {
 		return err
 	}
@@ -32,15 +32,7 @@ func (n *node) fill(leave int) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(unix.Fallocate(int(f.Fd()), 0, 0, size), f.Close())
-}
-
-func (n *node) room() (int64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(n.data, &st); err != nil {
-		return 0, err
-	}
-	return int64(st.Bavail) * st.Bsize, nil
+	return errors.Join(allocate(f, size), f.Close())
 }
 
 func (n *node) free() error { return os.Remove(filepath.Join(n.data, filler)) }
@@ -109,14 +101,12 @@ func (n *node) refuses(program string) error {
 	if err := n.start(program); err != nil {
 		return err
 	}
-	select {
-	case <-n.end:
-	case <-time.After(10 * time.Second):
+	if !n.endsWithin(10 * time.Second) {
 		return errors.Join(fmt.Errorf("%s has started on damaged data", n.name), n.kill())
 	}
 	said := n.text()[before:]
 	switch {
-	case n.err == nil:
+	case n.exit() == nil:
 		return fmt.Errorf("%s has ended with success", n.name)
 	case !bytes.Contains(said, []byte("--reset-data")):
 		return fmt.Errorf("%s does not say that --reset-data helps: %s", n.name, said)
@@ -131,9 +121,6 @@ func (n *node) text() []byte {
 
 // traceable is empty if system calls can be made to fail, else why not.
 func traceable() string {
-	if _, err := exec.LookPath("strace"); err != nil {
-		return "there is no program strace (Debian: strace)"
-	}
 	out, err := exec.Command("strace", "-f", "-e", "inject=fsync:error=EIO", "true").CombinedOutput()
 	if err != nil {
 		return fmt.Sprintf("strace does not work here: %v: %s", err, out)
@@ -143,21 +130,16 @@ func traceable() string {
 
 // inject does something to every call of the node that waits for its disk, until
 // the node ends or the tracer is killed.
-func (n *node) inject(fault string) (*exec.Cmd, error) {
+func (n *node) inject(fault string) (*nodetest.Process, error) {
 	calls := "fsync,fdatasync,msync,sync_file_range"
-	trace := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-p", fmt.Sprint(n.cmd.Process.Pid),
+	trace := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-p", fmt.Sprint(n.process.PID()),
 		"-e", "trace="+calls, "-e", "inject="+calls+":"+fault)
-	trace.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	return trace, n.host.within(n.end, trace.Start)
+	return nodetest.StartProcess(trace, n.host.within)
 }
 
 // slowDisk makes every such call take longer, until the node or its tracer ends.
-func (n *node) slowDisk(by time.Duration) error {
-	trace, err := n.inject(fmt.Sprintf("delay_enter=%d", by.Microseconds()))
-	if err == nil {
-		n.tracer = trace.Process
-		go func() { _ = trace.Wait() }() // it ends with the node, in any way
-	}
+func (n *node) slowDisk(by time.Duration) (err error) {
+	n.tracer, err = n.inject(fmt.Sprintf("delay_enter=%d", by.Microseconds()))
 	return err
 }
 
@@ -169,26 +151,22 @@ func (n *node) breakDisk(most time.Duration) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	select {
-	case <-n.end:
-		err = n.fate()
-	case <-time.After(most):
-		err = fmt.Errorf("%s goes on although its disk fails", n.name)
-		_ = trace.Process.Kill() // it may have ended just now
+	defer trace.Kill()
+	if !n.endsWithin(most) {
+		return time.Since(began), fmt.Errorf("%s goes on although its disk fails", n.name)
 	}
-	took := time.Since(began)
-	_ = trace.Wait() // it ends with the node, in any way
-	return took, err
+	return time.Since(began), n.fate()
 }
 
 // fate is what is wrong with how a node ended whose disk has failed.
 func (n *node) fate() error {
-	if n.err == nil {
+	err := n.exit()
+	if err == nil {
 		return fmt.Errorf("%s has ended with success", n.name)
 	}
 	var exit *exec.ExitError
-	if !errors.As(n.err, &exit) || exit.ExitCode() != 1 {
-		return fmt.Errorf("%s has not ended with exit status 1: %w", n.name, n.err)
+	if !errors.As(err, &exit) || exit.ExitCode() != 1 {
+		return fmt.Errorf("%s has not ended with exit status 1: %w", n.name, err)
 	}
 	if tail := n.tail(3000); !strings.Contains(tail, "input/output error") {
 		return fmt.Errorf("%s does not say that its disk has failed: %s", n.name, tail)

@@ -32,12 +32,19 @@
 // that each process can have its own wall clock (clock_test.go). The first such build
 // takes a few minutes.
 //
-// A step can run a node with an earlier release, which tools/buildrelease builds from
-// the Git history. release_test.go tests that release's stored data and clients.
+// A step can run a node with an earlier release, which the test has tools/buildrelease
+// build from the Git history. releases.txt lists the releases, and release_test.go tests
+// their stored data and clients.
 //
-// Tests that start nodes run only with a flag, which make cluster-test and make
-// cluster-test-short set. Without it, only the harness itself is tested: the scenario
-// parser, and the judge, which must detect deliberately planted faults.
+// The build tags choose the tier:
+//
+//   - Without a tag the harness itself is tested: the scenario parser, and the judge, which
+//     must detect deliberately planted faults. Except under -short, the scenario kill is
+//     played on loopback addresses, without its time bounds.
+//   - The tag integration adds the short scenarios, a few seeds, the short soak, and the
+//     upgrade from the last release.
+//   - The tags integration and long add all scenarios and releases, 100 seeds of the order
+//     test, ten minutes of random calls, and a soak of 90 minutes.
 //
 // The package removes every process, namespace, bridge and address that it creates. At
 // startup it also removes any that a killed run has left behind.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"syscall"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // begin notes a fault, just before it.
@@ -66,12 +68,10 @@ func (p *scene) kill(nodes []*node, vanish bool) error {
 // ended waits for a node that was killed.
 func (p *scene) ended(n *node) error {
 	p.hit[n.name], p.down[n.name], p.dark[n.name] = true, true, time.Now()
-	select {
-	case <-n.end:
-		return nil
-	case <-time.After(maxWait):
+	if !n.endsWithin(maxWait) {
 		return fmt.Errorf("%s does not end", n.name)
 	}
+	return nil
 }
 
 func (p *scene) pause(n *node, on bool) error {
@@ -147,7 +147,7 @@ func (p *scene) start(nodes []*node, apart time.Duration, more ...string) error 
 		if err := n.start(p.cluster.programOf(n), more...); err != nil {
 			return err
 		}
-		if err := poll(maxWait, n.lives); err != nil {
+		if err := testkit.Poll(maxWait, n.lives); err != nil {
 			return err
 		}
 	}
@@ -207,14 +207,14 @@ func (p *scene) fill(n *node, leave int) error {
 	if err := n.fill(leave); err != nil {
 		return err
 	}
-	return poll(lowTime, n.saying("disk space is low"))
+	return testkit.Poll(lowTime, n.saying("disk space is low"))
 }
 
 func (p *scene) free(n *node) error {
 	if err := n.free(); err != nil {
 		return err
 	}
-	err := poll(lowTime, n.saying("disk space has recovered"))
+	err := testkit.Poll(lowTime, n.saying("disk space has recovered"))
 	p.undone(n)
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -108,7 +109,8 @@ func (f *feedReader) follow(ctx context.Context, gateway string) {
 	}
 }
 
-// pause waits, or not, if the context ends.
+// pause waits, or not, if the context ends. It is for the length of a fault, the pace of load and a client's delay
+// before a retry. testkit.Poll waits for conditions.
 func pause(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
@@ -208,7 +210,7 @@ func untold(entries map[shownAs]shown, sights []sight, policies map[presence.Ver
 func (p *scene) fed(most time.Duration) error {
 	f := p.feed
 	var missing []string
-	err := poll(most, func() error {
+	err := testkit.Poll(most, func() error {
 		p.record.mu.Lock()
 		defer p.record.mu.Unlock()
 		f.mu.Lock()

@@ -1,3 +1,5 @@
+//go:build long
+
 package clustertest
 
 import (
@@ -7,12 +9,17 @@ import (
 	"testing"
 
 	"rollcall/client"
+	"rollcall/internal/testkit"
 )
 
 // TestFirstReleaseBesideApplications: in a cluster of an old node and a new one, applications with
 // today's SDK watch, follow some users and change a policy. Each asks the old node first. They are
 // several, so that both nodes keep lists of some.
 func TestFirstReleaseBesideApplications(t *testing.T) {
+	t.Run(firstRelease, testFirstReleaseBesideApplications)
+}
+
+func testFirstReleaseBesideApplications(t *testing.T) {
 	c := startRelease(t, firstRelease, 2).cluster
 	ctx, cancel := context.WithTimeout(t.Context(), 4*maxWait)
 	defer cancel()
@@ -60,7 +67,7 @@ func noteAndWatch(ctx context.Context, cfg client.Config, one string, all []stri
 		return err
 	}
 	defer func() { _ = bot.Close() }() // never fails
-	return poll(maxWait, func() error {
+	return testkit.Poll(maxWait, func() error {
 		err := bot.Watch(ctx, all...)
 		if p, _ := bot.Presence(one); p.Note == nil && err == nil {
 			_, err = bot.Publish(ctx, client.For{User: one, Source: client.Note{Text: "by a bot"}})

@@ -1,3 +1,5 @@
+//go:build long
+
 package clustertest
 
 import (
@@ -13,6 +15,10 @@ import (
 // without type and place so that it cannot read it again itself. Today's program has
 // all of them, and what was said before.
 func TestFirstReleaseShortRecords(t *testing.T) {
+	t.Run(firstRelease, testFirstReleaseShortRecords)
+}
+
+func testFirstReleaseShortRecords(t *testing.T) {
 	r := startRelease(t, firstRelease, 1)
 	b := &belongings{cluster: r.cluster, tenant: "44444444-2222-4333-8444-000000000009"}
 	const people = 4

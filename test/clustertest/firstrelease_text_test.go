@@ -1,3 +1,5 @@
+//go:build long
+
 package clustertest
 
 import (
@@ -16,14 +18,17 @@ import (
 // the first release refuses, are copied to its node all the same, and whole when
 // that has today's program.
 func TestFirstReleaseText(t *testing.T) {
-	needsReleases(t)
-	net := newNetwork()
-	c, err := newCluster(net, t.TempDir(), &script{})
+	t.Run(firstRelease, testFirstReleaseText)
+}
+
+func testFirstReleaseText(t *testing.T) {
+	buildRelease(t, firstRelease)
+	c, err := newCluster(newNetwork(t), t.TempDir(), &script{})
 	if err != nil {
-		t.Fatal(errors.Join(err, net.close()))
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := errors.Join(c.close(), net.close()); err != nil {
+		if err := c.close(); err != nil {
 			t.Error(err)
 		}
 	})

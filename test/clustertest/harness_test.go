@@ -12,7 +12,7 @@ import (
 )
 
 func TestOnlyLeftoversOfDeadRunsAreRemoved(t *testing.T) {
-	dead := exec.Command("true")
+	dead := exec.Command(os.Args[0], "-test.list=^$")
 	if err := dead.Run(); err != nil {
 		t.Fatal(err)
 	}

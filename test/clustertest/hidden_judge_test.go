@@ -1,3 +1,5 @@
+//go:build integration
+
 package clustertest
 
 import (
@@ -7,7 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // take makes a change at any node, and looks at what has come of it.
@@ -32,21 +35,21 @@ func (h *hidden) take(t *turn) {
 }
 
 // patiently asks again what a node cannot answer yet.
-func (h *hidden) patiently(f func() error) error {
-	for end := time.Now().Add(maxWait); ; time.Sleep(pollEvery) { // as the answer says
-		err := f()
-		var r *refusal
-		known := errors.As(err, &r) && r.status != http.StatusTooManyRequests && r.status < http.StatusInternalServerError
-		if err == nil || known || time.Now().After(end) {
-			return err
+func (h *hidden) patiently(f func() error) (err error) {
+	_ = testkit.Poll(maxWait, func() error { // err is its last error
+		err = f()
+		if status := statusOf(err); status != 0 && status != http.StatusTooManyRequests && status < http.StatusInternalServerError {
+			return nil
 		}
-	}
+		return err
+	})
+	return err
 }
 
 // settle waits until every lookout shows what it must. What they were told meanwhile
 // is either that or what was right before. Then everybody asks at some surface.
 func (h *hidden) settle(before *world, after string) {
-	err := poll(maxWait, func() error {
+	err := testkit.Poll(maxWait, func() error {
 		for _, l := range h.lookouts {
 			if l.lost() {
 				n := pickOne(h.random, h.nodes()...)
@@ -146,7 +149,7 @@ func (h *hidden) ask(after string) {
 // open asks at a surface, and compares.
 func (h *hidden) open(n *node, o *opening, v *someone, people []*someone, after string) {
 	var problems []string
-	_ = poll(maxWait, func() error { // what stays is in problems
+	_ = testkit.Poll(maxWait, func() error { // what stays is in problems
 		if problems = h.compare(n, o, v, people); o.follows() && v.allows(o.all...) {
 			return few(problems)
 		}
@@ -194,7 +197,7 @@ func (h *hidden) compare(n *node, o *opening, v *someone, people []*someone) []s
 func (h *hidden) feeds() {
 	for _, tenant := range h.tenants {
 		n, reader := pickOne(h.random, h.nodes()...), administrator(tenant)
-		err := poll(maxWait, func() error {
+		err := testkit.Poll(maxWait, func() error {
 			text, err := fetch(h.t.Context(), h.cluster.http, n.url("/v1/changes?after=start"), &request{token: h.token(reader)})
 			if err != nil {
 				return err

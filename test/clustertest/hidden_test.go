@@ -1,3 +1,5 @@
+//go:build integration
+
 package clustertest
 
 import (
@@ -10,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // TestClusterHidden changes by chance what people say, whom they block and what
@@ -17,17 +21,7 @@ import (
 // each change every surface, at every node, tells everybody what a plain model says, and
 // on the way there nobody was told anything that is neither the old nor the new.
 func TestClusterHidden(t *testing.T) {
-	if !*runShort && !*runFull && *anybodyFor == 0 {
-		t.Skip("real processes run with -clustertest.short or -clustertest.full: make cluster-test-short") //nolint:forbidigo // CI runs it in make cluster-test-short
-	}
-	removeLeftovers()
-	net := newNetwork()
-	t.Cleanup(func() {
-		if err := net.close(); err != nil {
-			t.Error(err)
-		}
-	})
-	defer interruptible(net)()
+	net := newNetwork(t)
 	began := time.Now()
 	for seed := *anybodySeed; ; seed++ {
 		progress("who sees what, seed %d", seed)
@@ -43,7 +37,7 @@ func TestClusterHidden(t *testing.T) {
 		progress("%d turns, %d answers at %d surfaces, %d items, in %s", h.count, h.answers, len(h.surfaces), h.items, short(time.Since(began)))
 		h.leave()
 		if err := errors.Join(few(h.found), c.keepLogs("hidden"), c.close()); err != nil {
-			t.Errorf("-clustertest.seed=%d: %v", seed, err)
+			t.Errorf("%v\nto run it again: %s", err, repeatCommand("TestClusterHidden", fmt.Sprint("-clustertest.seed=", seed)))
 		}
 		if t.Failed() || time.Since(began) > *anybodyFor {
 			return
@@ -210,7 +204,7 @@ func (h *hidden) late() {
 			l.leave() // settle connects it again
 			continue
 		}
-		if err := poll(maxWait, func() error {
+		if err := testkit.Poll(maxWait, func() error {
 			if !l.toldAgain() && !l.lost() {
 				return fmt.Errorf("%s: nothing that was not acknowledged came again", l)
 			}

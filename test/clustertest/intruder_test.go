@@ -89,22 +89,21 @@ func (p *scene) stranger(wrong string) (*node, error) {
 // not say that it is ready. It may end by itself.
 func (p *scene) keptOut(n *node) error {
 	live := len(p.cluster.reachable())
-	var in, ready error
-	for deadline := time.Now().Add(intruderTime); time.Now().Before(deadline); time.Sleep(pollEvery) {
+	return throughout(intruderTime, func() error {
 		for _, m := range p.cluster.reachable() {
 			v, err := m.view()
 			if err != nil {
 				return err
 			}
 			if got := v.live(); len(got) > live {
-				in = fmt.Errorf("%s has let it in: %v", m.name, got)
+				return fmt.Errorf("%s has let it in: %v", m.name, got)
 			}
 		}
 		if n.alive() && n.ready() == nil {
-			ready = errors.New("it takes itself for ready")
+			return errors.New("it takes itself for ready")
 		}
-	}
-	return errors.Join(in, ready)
+		return nil
+	})
 }
 
 // logged counts the warnings and errors in the logs.

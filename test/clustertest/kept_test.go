@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // reading is what one node says of a place.
@@ -24,19 +26,16 @@ type reading struct {
 // node. They must be quiet.
 func (p *scene) kept(most time.Duration) error {
 	deadline := time.Now().Add(most)
-	if err := poll(onceWriteTime+time.Second, p.onceWriters.silent); err != nil {
+	if err := testkit.Poll(onceWriteTime+time.Second, p.onceWriters.silent); err != nil {
 		return err
 	}
 	writes := p.onceWriters.ledger.copy()
 	asked := inOrder(writes)
 	var findings []string
-	for {
+	_ = testkit.Poll(time.Until(deadline), func() error { // findings is its last error
 		findings, asked = p.missing(writes, asked)
-		if len(findings) == 0 || time.Now().After(deadline) {
-			break
-		}
-		time.Sleep(pollEvery) // between two looks at a condition with a deadline
-	}
+		return few(findings)
+	})
 	p.figures.gone = max(p.figures.gone, len(findings))
 	return errors.Join(few(findings), p.everywhere(asked))
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 func (p *scene) unlisted(nodes []*node, most time.Duration) error {
@@ -30,7 +32,7 @@ func (p *scene) serve(most time.Duration) error {
 
 // published waits for publishes to look at: so soon after a fault there may be none.
 func published(look func() []time.Duration) (took []time.Duration, err error) {
-	err = poll(maxWait, func() error {
+	err = testkit.Poll(maxWait, func() error {
 		if took = look(); len(took) == 0 {
 			return errors.New("nobody has published after the fault")
 		}
@@ -81,7 +83,7 @@ func (p *scene) untouched() []time.Duration {
 // yet, or must still give.
 func (p *scene) settled(most time.Duration) error {
 	began := time.Now()
-	err := poll(most, func() error { return p.cluster.unsettled() })
+	err := testkit.Poll(most, func() error { return p.cluster.unsettled() })
 	p.figures.settle = max(p.figures.settle, time.Since(began))
 	return err
 }
@@ -116,7 +118,7 @@ func (c *cluster) checked() error {
 // durability waits until nodes report that so many are to hold what is written,
 // and answers say that it is stored by more than one of them, if there are.
 func (p *scene) durability(want int, most time.Duration) error {
-	return poll(most, func() error {
+	return testkit.Poll(most, func() error {
 		for _, n := range p.cluster.answering() {
 			v, err := n.view()
 			if err != nil {

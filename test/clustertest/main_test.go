@@ -14,45 +14,24 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	code := m.Run()
-	removeBuilt()
-	if err := goleak.Find(); err != nil && code == 0 {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
+	// The cluster tests of releases, and programs that start each other, search PATH.
+	path := []string{inRepository("bin", "tools"), os.Getenv("PATH"), "/usr/sbin", "/sbin"}
+	if err := os.Setenv("PATH", strings.Join(path, string(os.PathListSeparator))); err != nil {
+		panic(err)
 	}
-	os.Exit(code)
+	goleak.VerifyTestMain(m)
 }
 
-// TestCluster plays the scenarios.
+// TestCluster plays the scenarios of the tier.
 func TestCluster(t *testing.T) {
-	if !*runShort && !*runFull && *releasesIn == "" {
-		t.Skip("real processes run with -clustertest.short, -clustertest.full or -clustertest.releases: make cluster-test-short, make cluster-test, make upgrade-test") //nolint:forbidigo // CI runs it in make cluster-test-short
-	}
-	removeLeftovers()
-	lacks := newLacks(t)
-	net := newNetwork()
-	t.Cleanup(func() {
-		if err := net.close(); err != nil {
-			t.Error(err)
-		}
-	})
-	defer interruptible(net)()
+	net := newNetwork(t)
 	if !net.bridged {
-		progress("no network namespaces: %s", net.why)
-		progress("the nodes live on loopback addresses, and what pulls cables is left out")
+		progress("the nodes live on loopback addresses: %s", net.why)
 	}
 	var r report
-	lacks.cable = net.why
-	var omitted []string
-	for _, s := range scripts(t) {
-		if !s.wanted() {
-			continue
-		}
+	for _, s := range scriptsOfTier(t) {
 		t.Run(s.name, func(t *testing.T) {
-			if why := lacks.of(s); why != "" {
-				omitted = append(omitted, fmt.Sprintf("%s (%s)", s.name, why))
-				testkit.LeaveOut(t, "%s", why)
-			}
+			require(t, s, net)
 			progress("%s: %s", s.name, s.title)
 			f, failures := play(t, s, net)
 			if len(failures) > 0 && f.stall > tooLong {
@@ -68,9 +47,6 @@ func TestCluster(t *testing.T) {
 	}
 	table := r.table()
 	fmt.Println("\n" + table)
-	if len(omitted) > 0 {
-		progress("LEFT OUT: %s", strings.Join(omitted, ", "))
-	}
 	if *tableTo != "" {
 		if err := os.WriteFile(*tableTo, []byte(table), 0o644); err != nil {
 			t.Error(err)
@@ -78,39 +54,61 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// wanted is whether the flags ask for a scenario.
-func (s *script) wanted() bool {
-	if s.old {
-		return *runFull || *releasesIn != ""
+func scriptsOfTier(t *testing.T) (chosen []*script) {
+	for _, s := range scripts(t) {
+		switch {
+		case tier == longTier, tier == integrationTier && (s.short || s.oldest == lastRelease):
+			chosen = append(chosen, s)
+		case s.name == "kill":
+			chosen = append(chosen, s.untimed())
+		}
 	}
-	return *runFull || *runShort && s.short
+	return chosen
 }
 
-// lacks are what this machine does not let a scenario do, and why; empty: it
-// does.
-type lacks struct{ cable, disk, trace, clock, delay string }
-
-func newLacks(t *testing.T) lacks {
-	return lacks{disk: mountable(t.TempDir()), trace: traceable(), clock: settable(), delay: tappable()}
+// untimed returns the scenario with a third of its users, and with time bounds that only a broken cluster misses. An
+// ordinary test shares the machine with those of other packages, so the integration tier judges the times.
+func (s *script) untimed() *script {
+	for i := range s.steps {
+		switch st := &s.steps[i]; {
+		case st.verb == "users":
+			st.count /= 3
+		case strings.Contains(verbs[st.verb], "within"):
+			st.time = testkit.MaxWait
+		}
+	}
+	return s
 }
 
-// of is why a scenario cannot be played, empty if it can.
-func (l *lacks) of(s *script) string {
-	switch {
-	case s.cable && l.cable != "":
-		return l.cable
-	case s.disk && l.disk != "":
-		return l.disk
-	case s.old && *releasesIn == "":
-		return "the programs of the earlier releases were not given (make upgrade-test)"
-	case s.trace && l.trace != "":
-		return l.trace
-	case s.clock && l.clock != "":
-		return l.clock
-	case s.delay && l.delay != "":
-		return l.delay
+// require leaves the test out unless this machine can play the scenario, and builds the releases that it runs.
+func require(t *testing.T, s *script, net *network) {
+	t.Helper()
+	for _, need := range []struct {
+		needed   bool
+		programs []string
+		lack     func() string
+	}{
+		{s.cable, []string{"ip", "nft"}, func() string { return net.why }},
+		{s.disk, []string{"mkfs.ext4", "mount"}, func() string { return mountable(t.TempDir()) }},
+		{s.trace, []string{"strace"}, traceable},
+		{s.clock, nil, settable},
+		{s.delay, nil, tappable},
+	} {
+		if !need.needed {
+			continue
+		}
+		for _, name := range need.programs {
+			testkit.Program(t, name)
+		}
+		if why := need.lack(); why != "" {
+			testkit.LeaveOut(t, "%s", why)
+		}
 	}
-	return ""
+	for _, st := range s.steps {
+		if st.verb == "program" && st.word != "new" {
+			buildRelease(t, st.word)
+		}
+	}
 }
 
 // interruptible makes an interrupted run take its network away. Its processes
@@ -126,7 +124,6 @@ func interruptible(net *network) (done func()) {
 		case s := <-signals:
 			progress("%s: removing the network", s)
 			_ = net.close() // what is left, the next run removes
-			removeBuilt()
 			os.Exit(1)
 		case <-over:
 		}

@@ -12,9 +12,10 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"rollcall/internal/testkit"
 )
 
 // network is where the nodes live: a namespace each, on one bridge that has an
@@ -53,27 +54,37 @@ type host struct {
 
 const namespaces = "/run/netns"
 
-// newNetwork makes the bridge, or says why it cannot.
-func newNetwork() *network {
+// newNetwork makes the bridge, or says why it cannot. The network ends with the test. It is named after the process, so
+// only one test at a time may have one.
+func newNetwork(t *testing.T) *network {
+	t.Helper()
+	testkit.Slow(t)
 	id := os.Getpid()
-	n := &network{name: fmt.Sprintf("rc%d", id)}
-	if n.why = n.makeBridge(id); n.why == "" {
-		n.bridged = true
+	n := &network{name: fmt.Sprintf("rc%d", id), why: "loopback addresses were asked for"}
+	if tier != ordinaryTier && !*nearOnly {
+		removeLeftovers()
+		n.why = n.makeBridge(id)
+	}
+	if n.bridged = n.why == ""; !n.bridged {
+		n.subnet = fmt.Sprintf("127.%d.%d", 1+id/250%250, 1+id%250)
+		l, err := net.Listen("tcp", n.address(1)+":0")
+		if err != nil {
+			testkit.LeaveOut(t, "each node needs a loopback address of its own: %v", err)
+		}
+		testkit.Must(t, l.Close())
 		return n
 	}
-	n.subnet = fmt.Sprintf("127.%d.%d", 1+id/250%250, 1+id%250)
+	done := interruptible(n)
+	t.Cleanup(func() {
+		done()
+		if err := n.close(); err != nil {
+			t.Error(err)
+		}
+	})
 	return n
 }
 
 func (n *network) makeBridge(id int) (why string) {
-	if *nearOnly {
-		return "loopback addresses were asked for"
-	}
-	for _, tool := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			return "there is no program " + tool + " (Debian: iproute2, nftables)"
-		}
-	}
 	if err := command("ip", "link", "add", n.name, "type", "bridge"); err != nil {
 		return err.Error()
 	}
@@ -217,10 +228,7 @@ func (n *network) close() error {
 	for _, l := range n.lanes {
 		err = errors.Join(err, l.clear())
 	}
-	if n.bridged || n.why == "" {
-		err = errors.Join(err, command("ip", "link", "del", n.name))
-	}
-	return err
+	return errors.Join(err, command("ip", "link", "del", n.name))
 }
 
 // within runs f on a thread in the host's namespace. The thread is not used for
@@ -245,7 +253,7 @@ func (h *host) enter(f func() error) error {
 		return err
 	}
 	defer func() { _ = fd.Close() }() // it was only for entering
-	if err := unix.Setns(int(fd.Fd()), unix.CLONE_NEWNET); err != nil {
+	if err := enterNamespace(fd); err != nil {
 		return fmt.Errorf("enter namespace %s: %w", h.space, err)
 	}
 	return f()

@@ -12,14 +12,17 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"rollcall/internal/testkit/nodetest"
 )
 
-// Ports of every node; each has an address of its own.
+// Ports of every node; each has an address of its own. They are not the defaults, because on loopback addresses a
+// server of this machine that listens on all addresses would be in the way.
 const (
-	clientPort = 8080
-	adminPort  = 8081
-	gossipPort = 7946
-	peerPort   = 7947
+	clientPort = 28080
+	adminPort  = 28081
+	gossipPort = 27946
+	peerPort   = 27947
 )
 
 // node is one process of cmd/node at a time. Its place, its data and its secrets
@@ -35,30 +38,20 @@ type node struct {
 	clock string   // file by which its clock is set
 	http  *http.Client
 
-	id     string      // by which the others know it
-	tracer *os.Process // makes its disk slow; nil: there is none
+	id     string            // by which the others know it
+	tracer *nodetest.Process // makes its disk slow; nil: there is none
 
-	mu     sync.Mutex
-	cmd    *exec.Cmd
-	end    chan struct{} // closed when the process has ended
-	err    error         // how, set before
-	paused bool
-	cut    bool // from everybody
+	mu      sync.Mutex
+	process *nodetest.Process // the latest
+	paused  bool
+	cut     bool // from everybody
 }
 
 // alive is whether there is a process; it may be paused.
 func (n *node) alive() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.cmd == nil {
-		return false
-	}
-	select {
-	case <-n.end:
-		return false
-	default:
-		return true
-	}
+	return n.process != nil && n.process.Alive()
 }
 
 // reachable is whether the node can be expected to answer the test.
@@ -90,21 +83,13 @@ func (n *node) start(path string, more ...string) error {
 	cmd := exec.Command(path, append(slices.Clone(n.args), more...)...)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = slices.Concat(os.Environ(), n.env, []string{"GOTRACEBACK=all", clockVariable + "=" + n.clock})
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	end := make(chan struct{})
-	if err := n.host.within(end, cmd.Start); err != nil {
+	process, err := nodetest.StartProcess(cmd, n.host.within)
+	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.cmd, n.end, n.err, n.paused = cmd, end, nil, false
-	go func() { // ends with the process, which stop and kill wait for
-		err := cmd.Wait()
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.err = err
-		close(end)
-	}()
+	n.process, n.paused = process, false
 	return nil
 }
 
@@ -112,30 +97,34 @@ func (n *node) signal(s syscall.Signal) error {
 	if !n.alive() {
 		return fmt.Errorf("%s does not run", n.name)
 	}
-	return n.cmd.Process.Signal(s)
+	return n.process.Signal(s)
 }
 
 // kill ends the process in the hardest way and waits for that.
 func (n *node) kill() error {
-	if err := n.signal(syscall.SIGKILL); err != nil {
-		return err
+	if !n.alive() {
+		return fmt.Errorf("%s does not run", n.name)
 	}
-	<-n.end
+	n.process.Kill()
 	return nil
 }
 
 // wait waits for the process to end by itself, with exit code 0.
 func (n *node) wait(most time.Duration) error {
-	select {
-	case <-n.end:
-	case <-time.After(most):
-		return fmt.Errorf("%s has not ended within %s", n.name, most)
-	}
-	if n.err != nil {
-		return fmt.Errorf("%s ended badly: %w", n.name, n.err)
+	if err := n.process.Wait(most); err != nil {
+		return fmt.Errorf("%s has not ended well: %w", n.name, err)
 	}
 	return nil
 }
+
+// endsWithin waits for the process to end in any way, and reports whether it has.
+func (n *node) endsWithin(most time.Duration) bool {
+	_ = n.process.Wait(most) // exit returns the same
+	return !n.alive()
+}
+
+// exit returns the error with which the process has ended.
+func (n *node) exit() error { return n.process.Wait(maxWait) }
 
 // ready asks the node whether it should get traffic.
 func (n *node) ready() error { return n.healthy("/readyz") }
@@ -172,32 +161,22 @@ func (n *node) tail(size int) string {
 	return string(lines[max(0, len(lines)-size):])
 }
 
-// built is the program under test, built once per run.
-var built = sync.OnceValues(func() (string, error) {
+// built returns the program under test.
+func built() (string, error) {
 	if *program != "" {
 		return *program, nil
 	}
-	return build("node")
-})
-
-// build makes cmd/node in the directory for temporary files.
-func build(name string, flags ...string) (string, error) {
-	path := filepath.Join(os.TempDir(), fmt.Sprintf("rollcall-clustertest-%s-%d", name, os.Getpid()))
-	progress("building cmd/node")
-	args := append([]string{"build", "-o", path}, flags...)
-	out, err := exec.Command("go", append(args, "rollcall/cmd/node")...).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	made = append(made, path)
-	return path, nil
+	return nodetest.Program()
 }
 
-// made are the programs that build has left.
-var made []string
+// buildWith builds cmd/node with an overlay, and returns the path that it was given.
+func buildWith(overlay, path string) (string, error) {
+	progress("building cmd/node as %s", path)
+	return path, command("go", "build", "-overlay", overlay, "-o", path, "rollcall/cmd/node")
+}
 
-func removeBuilt() {
-	for _, path := range made {
-		_ = os.Remove(path) // it is in the directory for temporary files
-	}
+// inRepository returns the absolute path of a file of the repository.
+func inRepository(names ...string) string {
+	root, _ := filepath.Abs("../..") // fails only without a working directory
+	return filepath.Join(root, filepath.Join(names...))
 }

@@ -109,10 +109,7 @@ func (k *onceWriters) write(p place, turn int) error {
 		case k.calm.Load():
 			return nil // it was not made, and need not be
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-k.ctx.Done():
-		}
+		pause(k.ctx, 200*time.Millisecond)
 	}
 	return k.ctx.Err()
 }

@@ -1,3 +1,5 @@
+//go:build long
+
 package clustertest
 
 import (
@@ -5,20 +7,25 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 // TestReleaseBesideNewSettings checks that today's node refuses what a released member would ignore, whichever of the
 // two owns the user. After the upgrade, opt-in and mutual hiding must hold at every opening of both nodes.
 func TestReleaseBesideNewSettings(t *testing.T) {
+	t.Run(secondRelease, testReleaseBesideNewSettings)
+}
+
+func testReleaseBesideNewSettings(t *testing.T) {
 	r := startRelease(t, secondRelease, 2)
 	c, gateway := r.cluster, r.cluster.nodes[1]
 	var writers []*crossWriter
 	for i, owner := range c.nodes {
 		w, err := newCrossWriter(t.Context(), c, owner, i)
 		if err == nil {
-			err = errors.Join(w.refusedBesideRelease(gateway), w.toggle(favouriteSwitch, []*node{gateway}))
+			err = errors.Join(w.refusedBesideRelease(gateway), w.toggle(thirdSwitches["favourite"], []*node{gateway}))
 		}
 		if err != nil {
 			t.Fatalf("owned by %s: %v", owner.name, err)
@@ -30,17 +37,6 @@ func TestReleaseBesideNewSettings(t *testing.T) {
 	if err := concurrently(len(writers), func(i int) error { return writers[i].hiddenUntilAgreed() }); err != nil {
 		t.Error(err)
 	}
-}
-
-// favouriteSwitch is not among switches, because a release's gateway has no route for it.
-var favouriteSwitch = valueSwitch{
-	func(w *crossWriter, n *node, on bool) error {
-		return w.send(w.ctx, n, w.who, pick(on, http.MethodPut, http.MethodDelete), "/v1/me/favourites/"+userMRI(0), "")
-	},
-	func(w *crossWriter, n *node) (bool, error) {
-		text, err := w.cluster.ask(w.ctx, n.url("/v1/me/favourites"), &request{token: w.person(w.who)})
-		return strings.Contains(string(text), userMRI(0)), err
-	},
 }
 
 // refusedBesideRelease returns an error unless n answers older_member to every write that a release would ignore.
@@ -106,7 +102,7 @@ func (w *crossWriter) seenAtAllOpenings(who int, want seenAs) error {
 			if !viewer.allows(o.all...) {
 				continue
 			}
-			err := poll(maxWait, func() error {
+			err := testkit.Poll(maxWait, func() error {
 				ctx, cancel := context.WithTimeout(w.ctx, maxWait)
 				defer cancel()
 				items, err := o.ask(&asker{ctx, w.cluster.http, n.url(""), viewer, w.person(who)}, []*someone{{tenant: w.tenant, number: w.who}})

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 var adminKinds = []*valueKind{
@@ -115,7 +117,7 @@ func (r *orderRun) racePolicies() error {
 	}
 	for range policyRaces {
 		var etag string
-		err := poll(maxWait, func() (err error) {
+		err := testkit.Poll(maxWait, func() (err error) {
 			etag, err = w.putPolicy(r.ctx, r.cluster.nodes[0], 100, "")
 			return err
 		})

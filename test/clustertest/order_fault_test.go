@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -136,7 +137,7 @@ func (o *orderRound) castBurst() error {
 
 // ownedByVictim returns a function that reports whether the victim owns a user, by the table of another node.
 func (o *orderRound) ownedByVictim(other *node) (owns func(user int) bool, err error) {
-	err = poll(maxWait, func() error {
+	err = testkit.Poll(maxWait, func() error {
 		v, err := other.view()
 		if err != nil {
 			return err
@@ -265,7 +266,8 @@ func (o *orderRound) mend() error {
 }
 
 // awaitHandover waits until the old nodes have ceased to serve users of the burst, and starts their writers.
-// The joiner keeps these writes until the handover of their shards ends.
+// The joiner keeps these writes until the handover of their shards ends. That can take less time than testkit.Poll
+// leaves between two calls, so this loop samples at a fixed rate.
 func (o *orderRound) awaitHandover() error {
 	for deadline := time.Now().Add(maxWait); time.Now().Before(deadline); pause(o.ctx, 5*time.Millisecond) {
 		served, err := o.servedByOthers()

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // outcome is what a writer knows of a write.
@@ -134,13 +136,8 @@ func (r *orderRun) judge() {
 	defer h.CloseIdleConnections()
 	var mu sync.Mutex
 	verdicts, texts := map[*orderWriter]valueVerdict{}, map[*orderWriter]string{}
-	deadline, waited := time.Now().Add(convergeTime), false
-	for open, last := slices.Clone(r.writers), false; len(open) > 0 && !last; {
-		if last = time.Now().After(deadline); last && !waited && !r.withoutStandIns() {
-			// Nodes that hold each other down both serve a user, as in a partition.
-			_ = r.cluster.agreed(holdDownWait) // what still differs then is a finding
-			deadline, last, waited = time.Now().Add(convergeTime), false, true
-		}
+	open := slices.Clone(r.writers)
+	readOpen := func() error {
 		_ = forEach(open, func(w *orderWriter) error { // a failed read is a verdict
 			v, text := r.readEverywhere(j, w, h)
 			mu.Lock()
@@ -148,14 +145,35 @@ func (r *orderRun) judge() {
 			verdicts[w], texts[w] = v, text
 			return nil
 		})
-		if open = slices.DeleteFunc(open, func(w *orderWriter) bool { return verdicts[w] != wrongValue }); len(open) > 0 && !last {
-			pause(r.ctx, 2*time.Second)
+		if open = slices.DeleteFunc(open, func(w *orderWriter) bool { return verdicts[w] != wrongValue }); len(open) > 0 {
+			return fmt.Errorf("%d values are wrong", len(open))
 		}
+		return nil
+	}
+	if convergesWithin(r.ctx, convergeTime, readOpen) != nil && !r.withoutStandIns() {
+		// Nodes that hold each other down both serve a user, as in a partition.
+		_ = r.cluster.agreed(holdDownWait)                 // what still differs then is a finding
+		_ = convergesWithin(r.ctx, convergeTime, readOpen) // the verdicts have its result
 	}
 	for _, w := range r.writers {
 		w.close()
 		r.count(w, verdicts[w], texts[w])
 	}
+}
+
+// convergesWithin waits for reads to be right. The last round of reads begins after the limit, however long a round takes.
+func convergesWithin(ctx context.Context, limit time.Duration, read func() error) error {
+	err := testkit.Poll(limit, func() error {
+		err := read()
+		if err != nil {
+			pause(ctx, 2*time.Second) // paces the reads, which nodes limit
+		}
+		return err
+	})
+	if err != nil {
+		err = read()
+	}
+	return err
 }
 
 func (r *orderRun) readEverywhere(j orderJudge, w *orderWriter, h *http.Client) (valueVerdict, string) {
@@ -175,16 +193,16 @@ func (r *orderRun) readEverywhere(j orderJudge, w *orderWriter, h *http.Client) 
 }
 
 // readAt waits out a rate limit: a node takes only ten requests about policies a second.
-func (w *orderWriter) readAt(n *node) (string, error) {
+func (w *orderWriter) readAt(n *node) (read string, err error) {
 	ctx, cancel := context.WithTimeout(w.shared.ctx, listTime)
 	defer cancel()
-	for {
-		read, err := w.kind.read(ctx, w, n)
-		if statusOf(err) != http.StatusTooManyRequests {
-			return read, err
+	_ = testkit.Poll(listTime, func() error { // err is its last error
+		if read, err = w.kind.read(ctx, w, n); statusOf(err) == http.StatusTooManyRequests {
+			return err
 		}
-		pause(ctx, 3*pollEvery)
-	}
+		return nil
+	})
+	return read, err
 }
 
 // count adds a writer that has ended to the counts and the findings.

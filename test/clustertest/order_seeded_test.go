@@ -106,7 +106,8 @@ func TestReportOfAFailedSeed(t *testing.T) {
 	r.count(w, wrongValue, `user 5 reads "x"`)
 	report := r.report(nil)
 	for _, want := range []string{
-		"make order-test FIRST=7 SEEDS=1", `note (1 found): user 5 reads "x"`, "user 5 was closed with 4409 at n2",
+		"-run '^TestClusterOrder$' ./test/clustertest -clustertest.seed=7 -clustertest.seeds=1",
+		`note (1 found): user 5 reads "x"`, "user 5 was closed with 4409 at n2",
 		"0.900 to   2.900  FAULT pause n1 for 2.0 s; settled at 3.500\n      1.000 to   1.100  n1  write \"x\": unanswered\n",
 	} {
 		if !strings.Contains(report, want) {

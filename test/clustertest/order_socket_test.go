@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"rollcall/internal/testkit"
 )
 
 const (
@@ -197,7 +199,7 @@ func (s *orderSocket) exchange(ctx context.Context, frame object, id int) error 
 
 // dialSilently leaves the writer with a socket whose hello is still to be sent.
 func (w *orderWriter) dialSilently() error {
-	return poll(maxWait, func() error {
+	return testkit.Poll(maxWait, func() error {
 		ctx, cancel := context.WithTimeout(w.shared.ctx, maxPatience)
 		defer cancel()
 		return w.dial(ctx)

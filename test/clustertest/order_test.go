@@ -10,56 +10,7 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"rollcall/internal/testkit"
 )
-
-// TestClusterOrder looks for acknowledged writes that are undone. A seed is a new cluster and a few faults.
-//
-// Each fault has values of its own. Each value has one writer, which writes it a few times around the fault and
-// then rests, because a later write would hide a stale copy that has won. At the end every value is read at
-// every node. It must be the last acknowledged write, or an unanswered one that was sent after it.
-//
-// A seed fixes the faults and what the writers do, but not the timing of the processes.
-func TestClusterOrder(t *testing.T) {
-	seeds := wantedOrderSeeds()
-	if len(seeds) == 0 {
-		t.Skip("real processes run with -clustertest.short or -clustertest.seeds: make cluster-test-short, make order-test") //nolint:forbidigo // CI runs it in make cluster-test-short
-	}
-	removeLeftovers()
-	net := newNetwork()
-	t.Cleanup(func() {
-		if err := net.close(); err != nil {
-			t.Error(err)
-		}
-	})
-	defer interruptible(net)()
-	plans := make(chan *orderPlan, len(seeds))
-	for _, seed := range seeds {
-		plans <- feasiblePlan(t, seed)
-	}
-	close(plans)
-	var (
-		wg    sync.WaitGroup
-		mu    sync.Mutex
-		total orderCounts
-	)
-	for range min(max(*orderParallel, 1), maxLanes) {
-		lane := net.lane()
-		wg.Go(func() {
-			for plan := range plans {
-				t.Run(fmt.Sprintf("seed=%d", plan.seed), func(t *testing.T) {
-					counts := runOrderPlan(t, plan, lane)
-					mu.Lock()
-					defer mu.Unlock()
-					total.add(counts)
-				})
-			}
-		})
-	}
-	wg.Wait()
-	progress("order: %d of %d seeds have run, %d failed %v: %s", total.seeds, len(seeds), len(total.failed), total.failed, total)
-}
 
 const (
 	maxLanes    = 20
@@ -70,37 +21,6 @@ const (
 	holdDownWait = 90 * time.Second // for a node that is held down, which lasts a minute
 	handBackTime = 4 * time.Second  // for shards to return to their owners
 )
-
-// shortOrderSeeds run with the scenarios. They have pauses, a paused join, a kill and a cut. None has skewed clocks,
-// whose program takes minutes to build.
-var shortOrderSeeds = []uint64{1, 25, 17}
-
-func wantedOrderSeeds() (seeds []uint64) {
-	if *orderSeeds == 0 && (*runShort || *runFull) {
-		return shortOrderSeeds
-	}
-	for i := range uint64(max(*orderSeeds, 0)) {
-		seeds = append(seeds, *anybodySeed+i)
-	}
-	return seeds
-}
-
-// feasiblePlan returns the plan of a seed, and builds the program that it needs before any cluster runs.
-func feasiblePlan(t *testing.T, seed uint64) *orderPlan {
-	plan := newOrderPlan(seed)
-	if why := settable(); why != "" && len(plan.skews) > 0 {
-		t.Run(fmt.Sprintf("skew-of-seed=%d", seed), func(t *testing.T) { testkit.LeaveOut(t, "%s", why) })
-		plan.skews = nil
-	}
-	program := built
-	if len(plan.skews) > 0 {
-		program = builtClocked
-	}
-	if _, err := program(); err != nil {
-		t.Fatal(err)
-	}
-	return plan
-}
 
 // orderRun is a plan while it is carried out.
 type orderRun struct {
@@ -120,9 +40,7 @@ type orderRun struct {
 }
 
 func runOrderPlan(t *testing.T, plan *orderPlan, net *network) orderCounts {
-	if !net.bridged && (plan.has(cutFault) || plan.has(pausedJoinFault)) {
-		testkit.LeaveOut(t, "no network namespaces: %s", net.why)
-	}
+	require(t, &script{cable: plan.has(cutFault) || plan.has(pausedJoinFault)}, net)
 	c, err := newCluster(net, t.TempDir(), &script{stores: true, clock: len(plan.skews) > 0})
 	if err != nil {
 		t.Fatal(err)
@@ -193,13 +111,8 @@ func (r *orderRun) newUser() int {
 // report describes a failed seed. Of similar findings it shows the first.
 func (r *orderRun) report(err error) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d: %s\nto run it again: make order-test FIRST=%d SEEDS=1", r.plan.seed, r.plan, r.plan.seed)
-	if *program != "" {
-		b.WriteString(" NODE=" + *program)
-	}
-	if *clocked != "" {
-		b.WriteString(" CLOCKED=" + *clocked)
-	}
+	fmt.Fprintf(&b, "seed %d: %s\nto run it again: %s", r.plan.seed, r.plan,
+		repeatCommand("TestClusterOrder", fmt.Sprint("-clustertest.seed=", r.plan.seed), "-clustertest.seeds=1"))
 	if err != nil {
 		fmt.Fprintf(&b, "\n%v", err)
 	}

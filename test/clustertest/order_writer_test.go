@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/testkit"
 )
 
 const (
@@ -104,7 +105,7 @@ func (w *orderWriter) String() string { return fmt.Sprintf("%s of user %d", w.ki
 
 // prepare writes the first value while there is no fault.
 func (w *orderWriter) prepare() error {
-	err := poll(maxWait, func() error {
+	err := testkit.Poll(maxWait, func() error {
 		ctx, cancel := context.WithTimeout(w.shared.ctx, maxWait)
 		defer cancel()
 		if w.kind.prepare != nil {

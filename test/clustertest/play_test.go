@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"syscall"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // do plays one step.
@@ -149,14 +151,14 @@ func (p *scene) users(count int) error {
 		return err
 	}
 	p.crowd.learnOwners()
-	return poll(maxWait, p.crowd.informed)
+	return testkit.Poll(maxWait, p.crowd.informed)
 }
 
 // hush makes the once-writers stop, until the next look at what is kept, and waits
 // for their answers.
 func (p *scene) hush() error {
 	p.onceWriters.quiet(true)
-	return poll(onceWriteTime+time.Second, p.onceWriters.silent)
+	return testkit.Poll(onceWriteTime+time.Second, p.onceWriters.silent)
 }
 
 // keptNow is kept, without all the rest of correct.

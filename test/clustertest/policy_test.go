@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -92,7 +93,7 @@ func (p *scene) obeyed(most time.Duration) error {
 	if p.decided.IsZero() {
 		p.decided = time.Now()
 	}
-	err := poll(time.Until(p.decided.Add(most)), func() error {
+	err := testkit.Poll(time.Until(p.decided.Add(most)), func() error {
 		want := "open"
 		if p.closed {
 			want = "blockList"

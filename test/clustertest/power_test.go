@@ -7,11 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"rollcall/internal/testkit"
 )
 
 // disk is a file system of its own, in a file.
@@ -62,7 +59,7 @@ func (c *cluster) mount(name string, size int) error {
 func (c *cluster) unmount() error {
 	var errs []error
 	for _, d := range c.disks {
-		errs = append(errs, unix.Unmount(d.dir, unix.MNT_DETACH))
+		errs = append(errs, detach(d.dir))
 	}
 	c.disks = nil
 	return errors.Join(errs...)
@@ -87,7 +84,7 @@ func removeMounts() {
 		f := strings.Fields(line)
 		image, err := os.ReadFile(filepath.Join("/sys/block", filepath.Base(f[0]), "loop/backing_file"))
 		if err == nil && abandoned(filepath.Base(strings.TrimSpace(string(image)))) {
-			_ = unix.Unmount(f[1], unix.MNT_DETACH) // another run may do the same
+			_ = detach(f[1]) // another run may do the same
 		}
 	}
 }
@@ -110,30 +107,4 @@ func (p *scene) blackout() error {
 		errs = append(errs, d.back())
 	}
 	return errors.Join(errs...)
-}
-
-func TestDiskLosesUnsyncedData(t *testing.T) {
-	base := t.TempDir()
-	if why := mountable(base); why != "" {
-		testkit.LeaveOut(t, "%s", why)
-	}
-	d, err := newDisk(filepath.Join(base, "power"), filepath.Join(base, "data"), 8)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = unix.Unmount(d.dir, unix.MNT_DETACH) }() // the test has said what is wrong
-	name := filepath.Join(d.dir, "log")
-	f, err := os.Create(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, first := f.WriteString("synced")
-	synced := f.Sync()
-	_, second := f.WriteString(", not synced")
-	if err := errors.Join(first, synced, second, d.lose(), f.Close(), d.back()); err != nil {
-		t.Fatal(err)
-	}
-	if text, err := os.ReadFile(name); string(text) != "synced" {
-		t.Errorf("%q is left, %v", text, err)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/testkit"
 )
 
 // slowDisks delays the syncs of nodes, all from about the same moment.
@@ -35,7 +36,7 @@ func (p *scene) quickDisks(nodes []*node) error {
 
 // since polls a condition that is due a while after a moment, and notes the worst time that it took.
 func since(moment time.Time, most time.Duration, worst *time.Duration, f func() error) error {
-	err := poll(time.Until(moment.Add(most)), f)
+	err := testkit.Poll(time.Until(moment.Add(most)), f)
 	*worst = max(*worst, time.Since(moment))
 	return err
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // readOnlyTime is for how long a node is watched that should take no changes.
@@ -21,19 +23,19 @@ func (p *scene) readOnly(n *node, most time.Duration) error {
 		_, err := p.stored(n)
 		return tooFew(err)
 	}
-	if err := poll(most, ask); err != nil {
+	if err := testkit.Poll(most, ask); err != nil {
 		return err
 	}
 	began := time.Now()
-	for time.Since(began) < readOnlyTime {
+	err := throughout(readOnlyTime, func() error {
 		items, err := p.truth()
 		if err == nil && len(items) != len(p.crowd.users) {
 			err = fmt.Errorf("%s answers for %d users of %d", n.name, len(items), len(p.crowd.users))
 		}
-		if err := errors.Join(err, ask()); err != nil {
-			return err
-		}
-		pause(p.t.Context(), pollEvery)
+		return errors.Join(err, ask())
+	})
+	if err != nil {
+		return err
 	}
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()

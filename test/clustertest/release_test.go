@@ -1,3 +1,5 @@
+//go:build integration
+
 package clustertest
 
 import (
@@ -7,32 +9,27 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
 )
 
-// The releases, by their commits.
-const (
-	firstRelease  = "e9c1b2c"
-	secondRelease = "cb9ce71"
-	today         = "" // the program under test
-)
-
-var releases = []string{firstRelease, secondRelease}
-
-// releasedProgram is the path of a program that tools/buildrelease has built.
-func releasedProgram(commit, name string) string {
-	return filepath.Join(*releasesIn, commit, "bin", name)
+// releasesOfTier returns all releases in the long tier, and otherwise the last one.
+func releasesOfTier() []string {
+	if tier == longTier {
+		return releases
+	}
+	return []string{lastRelease}
 }
 
 // TestReleaseData checks that today's program finds all that a release has stored, in its
 // directory and in its backup. For a rollback, it checks the same in the other direction.
 func TestReleaseData(t *testing.T) {
-	needsReleases(t)
-	for _, commit := range releases {
+	for _, commit := range releasesOfTier() {
 		t.Run(commit, func(t *testing.T) { testReleaseData(t, commit) })
 	}
 }
@@ -44,11 +41,10 @@ func testReleaseData(t *testing.T, commit string) {
 	r.stop(t)
 	r.run(t, r.cluster.program, "check", "--data", r.node.data)
 	r.withStore(t, putRows)
-	r.node.env = slices.Concat(r.node.env, pageSettings)
 	r.start(t, today)
 	r.has(t, "today's program, in the release's directory,", (*memory).wholeAt, early)
 
-	added, err := rememberNew(t.Context(), r.cluster, r.node)
+	added, err := rememberThird(t.Context(), r.cluster, r.node, 0xff)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +72,7 @@ func testReleaseData(t *testing.T, commit string) {
 	r.has(t, "the release, in today's backup,", (*memory).backedUpAt, early, late)
 }
 
-// newRow is of a kind that no release knows, as the rows of the directory and of API keys are. A release must leave it
+// newRow is of a kind that no release knows. A release must leave it
 // alone in a data directory, and skip it in a backup.
 var newRow = &messages.Row{Key: []byte("zrow"), Version: 1, Value: []byte("value"), Attachment: []byte("photo")}
 
@@ -109,36 +105,43 @@ func (r *release) withStore(t *testing.T, use func(*persistence.Store) error) {
 // release's SDK, its once-writers and readers the release's protocol, and it starts and
 // inspects the nodes with the release's flags and admin routes.
 func TestReleaseClients(t *testing.T) {
-	needsReleases(t)
-	t.Parallel() // beside TestSoak
-	nodes, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, commit := range releases {
+	for _, commit := range releasesOfTier() {
 		t.Run(commit, func(t *testing.T) {
+			buildRelease(t, commit, "--tests")
+			nodes, err := built()
+			testkit.Must(t, err)
 			t.Parallel() // each process has a network of its own
 			play := exec.CommandContext(t.Context(), releasedProgram(commit, "clustertest"),
 				"-test.v", "-test.run=^TestCluster$/^restart$", "-clustertest.short", "-clustertest.node="+nodes)
-			play.Dir = filepath.Join(*releasesIn, commit, "clustertest") // where its scenarios are
+			play.Dir = inRepository("bin", commit, "clustertest") // where its scenarios are
+			if atLeast(commit, thirdRelease) {
+				play.Dir = inRepository("bin", commit, "test", "clustertest")
+			}
+			testkit.KillWithParent(play)
 			out, err := play.CombinedOutput()
 			if err != nil || !bytes.Contains(out, []byte("--- PASS: TestCluster/restart")) {
 				t.Errorf("%v\n%s", err, out)
 			}
 		})
 	}
+	t.Parallel() // beside TestSoak, but after the builds, which would starve its nodes
 }
 
-func needsReleases(t *testing.T) {
-	t.Helper()
-	if *releasesIn == "" {
-		t.Skip("it needs the programs of the releases: make upgrade-test") //nolint:forbidigo // CI runs it in make upgrade-test
+// TestWithheldBelongingsAreMissed stores all kinds of the third release but one, for each kind.
+func TestWithheldBelongingsAreMissed(t *testing.T) {
+	r := startRelease(t, today, 1)
+	for i, withheld := range sorted(thirdKinds) {
+		b := newThirdBelongings(r.cluster, i)
+		testkit.Must(t, b.store(t.Context(), r.node, slices.DeleteFunc(sorted(thirdKinds), func(kind string) bool { return kind == withheld })))
+		_, missed := b.found(t.Context(), r.node)
+		if len(missed) != 1 || !strings.HasPrefix(missed[0], withheld+": ") {
+			t.Errorf("without %s: missed %q", withheld, missed)
+		}
 	}
 }
 
 // release is one node that changes its program.
 type release struct {
-	commit  string
 	cluster *cluster
 	node    *node
 }
@@ -146,11 +149,12 @@ type release struct {
 // startRelease starts a cluster whose first node runs a release. The others run today's program.
 func startRelease(t *testing.T, commit string, nodes int) *release {
 	t.Helper()
-	needsReleases(t)
-	net := newNetwork()
-	c, err := newCluster(net, t.TempDir(), &script{stores: true})
+	if commit != today {
+		buildRelease(t, commit)
+	}
+	c, err := newCluster(newNetwork(t), t.TempDir(), &script{stores: true, page: true, oldest: commit})
 	if err != nil {
-		t.Fatal(errors.Join(err, net.close()))
+		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
@@ -158,7 +162,7 @@ func startRelease(t *testing.T, commit string, nodes int) *release {
 				t.Logf("end of the log of %s:\n%s", n.name, n.tail(3000))
 			}
 		}
-		if err := errors.Join(c.close(), net.close()); err != nil {
+		if err := c.close(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -166,7 +170,7 @@ func startRelease(t *testing.T, commit string, nodes int) *release {
 	if err := c.form(nodes); err != nil {
 		t.Fatal(err)
 	}
-	return &release{commit, c, c.nodes[0]}
+	return &release{c, c.nodes[0]}
 }
 
 func (r *release) stop(t *testing.T) {
@@ -207,7 +211,7 @@ func (r *release) restore(t *testing.T, commit, backup string) {
 // remember stores belongings of every kind that the release knows.
 func (r *release) remember(t *testing.T, tenant int) *memory {
 	t.Helper()
-	m, err := remember(t.Context(), r.cluster, r.node, tenant, r.commit != firstRelease)
+	m, err := remember(t.Context(), r.cluster, r.node, tenant)
 	if err != nil {
 		t.Fatal(err)
 	}

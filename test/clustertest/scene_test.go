@@ -127,18 +127,14 @@ func (p *scene) leave() {
 
 // traffic lets the users go on, unless a node ends that should not.
 func (p *scene) traffic(d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-p.t.Context().Done():
-		return p.t.Context().Err()
-	}
-	return p.running()
+	pause(p.t.Context(), d)
+	return errors.Join(p.t.Context().Err(), p.running())
 }
 
 func (p *scene) running() error {
 	for _, n := range p.cluster.nodes {
 		if !n.alive() && !p.down[n.name] {
-			return fmt.Errorf("%s has ended: %w", n.name, n.err)
+			return fmt.Errorf("%s has ended: %w", n.name, n.exit())
 		}
 	}
 	return nil

@@ -19,10 +19,11 @@ type script struct {
 	clock bool   // it needs clocks that can be set
 	trace bool   // it needs system calls that fail
 	delay bool   // it needs cables that take their time
-	old   bool   // it needs the program of an earlier release
 	steps []step
 
-	stores bool // it stores belongings, which need an admin token and a receiver of webhooks
+	oldest string // the oldest release that it runs; empty: none
+	page   bool   // the nodes serve the page
+	stores bool   // it stores belongings, which need an admin token and a receiver of webhooks
 }
 
 // step is one line.
@@ -64,7 +65,7 @@ var verbs = map[string]string{
 	"delay":       "NODE D",                     // before it is there: what it sends arrives so late, or up to a tenth later
 	"clock":       "NODE SHIFT",                 // its machine's clock is so far ahead from now on; before it is there: from the start
 	"drift":       "NODE N",                     // its machine's clock runs N % too fast, until it is set
-	"program":     "NODES e9c1b2c|cb9ce71|new",  // they run that release, or what is built here, from their next start on; before they are there: from the first
+	"program":     programForm,                  // they run that release, or what is built here, from their next start on; before they are there: from the first
 	"unfit":       "NODE within D",              // start a node whose clock is wrong: it must not serve, and say why
 	"nodes":       "N",                          // start n1 .. nN and wait until they are one cluster
 	"users":       "N",                          // that many simulated users come on line, and publish from now on; once-writers write, a reader follows the feed
@@ -129,6 +130,8 @@ var verbs = map[string]string{
 	"undisturbed": "within D",                   // all nodes still agree, and none has ended
 }
 
+var programForm = "NODES " + strings.Join(releases, "|") + "|new"
+
 var (
 	nodeName = regexp.MustCompile(`^n[1-9][0-9]?$`)
 	maxTime  = 5 * time.Minute
@@ -168,9 +171,11 @@ func parse(name, text string) (*script, error) {
 		case "clock", "drift":
 			s.clock = true
 		case "program":
-			s.old = true
+			if st.word != "new" && (s.oldest == "" || !atLeast(st.word, s.oldest)) {
+				s.oldest = st.word
+			}
 		case "store", "crosswrite":
-			s.stores = true
+			s.stores, s.page = true, true
 		}
 		s.steps = append(s.steps, st)
 	}

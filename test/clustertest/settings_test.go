@@ -2,20 +2,19 @@ package clustertest
 
 import (
 	"flag"
+	"fmt"
+	"strings"
 	"time"
 )
 
 var (
-	runShort   = flag.Bool("clustertest.short", false, "run the scenarios marked as short, with real processes")
-	runFull    = flag.Bool("clustertest.full", false, "run every scenario, with real processes")
-	nearOnly   = flag.Bool("clustertest.loopback", false, "use loopback addresses even where namespaces can be made")
-	tableTo    = flag.String("clustertest.table", "", "file to which the table of figures is written")
-	logsTo     = flag.String("clustertest.logs", "", "directory in which the nodes' logs are kept")
-	program    = flag.String("clustertest.node", "", "program to run instead of one built from cmd/node")
-	releasesIn = flag.String("clustertest.releases", "", "directory that tools/buildrelease has filled: run the tests with earlier releases")
-	clocked    = flag.String("clustertest.clocked", "", "the same for nodes whose clocks are set; see settable")
+	nearOnly = flag.Bool("clustertest.loopback", false, "use loopback addresses even where namespaces can be made")
+	tableTo  = flag.String("clustertest.table", "", "file to which the table of figures is written")
+	logsTo   = flag.String("clustertest.logs", "", "directory in which the nodes' logs are kept")
+	program  = flag.String("clustertest.node", "", "program to run instead of one built from cmd/node")
+	clocked  = flag.String("clustertest.clocked", "", "the same for nodes whose clocks are set; see settable")
 
-	anybodyFor     = flag.Duration("clustertest.for", 0, "play anybody's calls, or who sees what, with one seed after the other for so long")
+	anybodyFor     = flag.Duration("clustertest.for", 0, "play anybody's calls, or who sees what, with one seed after the other for so long; in the long tier the calls take 10m")
 	anybodySeed    = flag.Uint64("clustertest.seed", 0, "the first of these seeds")
 	anybodyPlan    = flag.String("clustertest.plan", "", "file with calls that are to be made again instead")
 	anybodyWithout = flag.String("clustertest.without", "", "leave out calls that match this regular expression")
@@ -23,13 +22,41 @@ var (
 	orderSeeds    = flag.Int("clustertest.seeds", 0, "run the test of the order of writes with so many seeds, from -clustertest.seed on")
 	orderParallel = flag.Int("clustertest.parallel", 3, "how many of these seeds run at the same time")
 
-	soakFor = flag.Duration("clustertest.soak", 0, "run the soak for so long, with -clustertest.seed, instead of its short form")
+	soakFor = flag.Duration("clustertest.soak", 0, "run the soak for so long, with -clustertest.seed; in the long tier 90m")
 )
+
+// The tiers, of which the build tags choose one.
+const (
+	ordinaryTier = iota
+	integrationTier
+	longTier
+)
+
+// orInLongTier returns the value of a flag. In the long tier it returns long instead, unless the flag was given.
+func orInLongTier[T any](name string, value *T, long T) T {
+	given := false
+	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
+	if tier == longTier && !given {
+		return long
+	}
+	return *value
+}
+
+// repeatCommand returns the command that runs a test again with the given flags, and with the same programs.
+func repeatCommand(test string, flags ...string) string {
+	if *program != "" {
+		flags = append(flags, "-clustertest.node="+*program)
+	}
+	if *clocked != "" {
+		flags = append(flags, "-clustertest.clocked="+*clocked)
+	}
+	return fmt.Sprintf("go test -tags integration -count=1 -timeout=0 -v -run '^%s$' ./test/clustertest %s", test, strings.Join(flags, " "))
+}
 
 // Bounds of waits that are no measurement of their own.
 const (
 	maxWait     = 30 * time.Second       // for a node to be ready, a client to connect, a list to agree
-	pollEvery   = 100 * time.Millisecond // of conditions
+	pollEvery   = 100 * time.Millisecond // of retries and samples
 	publishTime = time.Minute            // for one publish, with all its attempts
 )
 

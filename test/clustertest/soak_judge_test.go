@@ -73,38 +73,29 @@ func survivedPanics(nodes []*node) (findings []string) {
 }
 
 // retireGenerations ends the round's once-writers and returns the writes that the nodes must show. It also decides
-// whose publishes over HTTP may have been reordered: everybody's while a release ran, else those without an answer.
+// whose publishes over HTTP may have been reordered: those without an answer.
 func (s *soak) retireGenerations() map[place][]write {
-	writes, mixed := map[place][]write{}, false
+	writes := map[place][]write{}
 	for _, g := range s.generations {
 		s.verdict("writers end", s.await(g.silent))
 		g.close()
 		s.changes += g.ledger.count()
 		for p, history := range g.ledger.copy() {
-			writes[p] = binding(p, history, g.mixed)
+			writes[p] = binding(p, history)
 		}
-		mixed = mixed || g.mixed
 	}
 	s.generations = nil
 	for _, u := range s.crowd.users {
 		u.mu.Lock()
-		u.unsure = u.post && (mixed || u.unsure && s.record.timedOut())
+		u.unsure = u.unsure && s.record.timedOut()
 		u.mu.Unlock()
 	}
 	return writes
 }
 
-// binding returns the part of a history by which a read is judged. Releases do not keep the order of writes, so
-// after a mixed cluster a note or list may have any value since its first acknowledged one.
-func binding(p place, history []write, mixed bool) []write {
+// binding returns the part of a history by which a read is judged.
+func binding(p place, history []write) []write {
 	if p.kind == blockKind {
-		return history
-	}
-	if mixed {
-		history = slices.Clone(history)
-		for i := slices.IndexFunc(history, write.acked) + 1; i < len(history); i++ {
-			history[i].at = time.Time{}
-		}
 		return history
 	}
 	last := len(history) - 1

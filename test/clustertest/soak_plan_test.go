@@ -40,6 +40,7 @@ type soakRound struct {
 
 // soakPlan is what a seed does to the cluster.
 type soakPlan struct {
+	seed   uint64
 	length time.Duration
 	users  int
 	rounds []soakRound
@@ -64,7 +65,7 @@ func newSoakPlan(seed uint64, length time.Duration) (*soakPlan, error) {
 	}
 	gap := min(max(length/20, minSoakGap), maxSoakGap)
 	count := max(4, int(length/gap))
-	plan, rolling, whole := &soakPlan{length: length, users: 30}, soakNodes[:1], length > shortSoak
+	plan, rolling, whole := &soakPlan{seed: seed, length: length, users: 30}, soakNodes[:1], length > shortSoak
 	if whole {
 		plan.users, rolling = 120, soakNodes
 	}
@@ -74,9 +75,9 @@ func newSoakPlan(seed uint64, length time.Duration) (*soakPlan, error) {
 		var f soakFault
 		switch {
 		case i == rollback:
-			f = soakFault{name: "rollback to " + secondRelease, undo: rollingSteps(rolling, secondRelease)}
+			f = soakFault{name: "rollback to " + lastRelease, undo: rollingSteps(rolling, lastRelease)}
 		case i == rollback+1:
-			f = soakFault{name: "upgrade from " + secondRelease, begin: rollingSteps(rolling, "new")}
+			f = soakFault{name: "upgrade from " + lastRelease, begin: rollingSteps(rolling, "new")}
 		case whole && (i == rollback-1 || i == count-1):
 			f = soakFault{name: "power cut", begin: "blackout", undo: "start n3 n1 n2"}
 		default:

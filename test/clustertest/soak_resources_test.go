@@ -106,7 +106,7 @@ func sampleHarness() resourceSample {
 
 func (n *node) sample() (resourceSample, error) {
 	n.mu.Lock()
-	s := resourceSample{process: process{n.name, n.cmd.Process.Pid}, at: time.Now()}
+	s := resourceSample{process: process{n.name, n.process.PID()}, at: time.Now()}
 	n.mu.Unlock()
 	if _, err := fetch(context.Background(), n.http, n.admin("/debug/pprof/heap?gc=1"), nil); err != nil {
 		return s, err

@@ -67,18 +67,18 @@ func TestViolationsAcrossRoundsAreFound(t *testing.T) {
 	expect(t, backward(r.sights), "user 1 saw user 2 go back")
 }
 
-func TestUndoneWriteIsExcusedOnlyWithARelease(t *testing.T) {
+func TestUndoneWriteOfAGenerationIsFound(t *testing.T) {
 	history := []write{{value: "a", at: at(1)}, {value: "b"}, {value: "c", at: at(3)}, {value: "d"}}
 	for _, c := range []struct {
-		kind         kind
-		read         string
-		mixed, found bool
+		kind  kind
+		read  string
+		found bool
 	}{
-		{noteKind, "c", false, false}, {noteKind, "d", false, false}, {noteKind, "b", false, true}, {noteKind, "a", false, true},
-		{noteKind, "b", true, false}, {noteKind, "", true, true}, {blockKind, "c", false, true}, {blockKind, "a", true, true},
+		{noteKind, "c", false}, {noteKind, "d", false}, {noteKind, "b", true}, {noteKind, "a", true},
+		{noteKind, "", true}, {blockKind, "c", true}, {blockKind, "a", true},
 	} {
 		p := place{1, c.kind}
-		text := forgotten(p, binding(p, history, c.mixed), []string{c.read}, func(write) bool { return false })
+		text := forgotten(p, binding(p, history), []string{c.read}, func(write) bool { return false })
 		if (text != "") != c.found {
 			t.Errorf("%+v: %q", c, text)
 		}

@@ -7,51 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"testing"
 	"time"
 
 	"rollcall/internal/testkit"
-	"rollcall/presence"
 )
-
-// TestSoak keeps three nodes under load for a long time, with a seeded fault every few minutes. It judges the cluster
-// after every fault, and goes on after a failure. Safety is judged strictly; recovery only has to end within
-// soakPatience, because the scenarios judge its times. Without -clustertest.soak it runs its short form.
-func TestSoak(t *testing.T) {
-	needsReleases(t)
-	t.Parallel() // beside TestReleaseClients, which has no network in this process
-	plan, err := newSoakPlan(*anybodySeed, max(*soakFor, shortSoak))
-	if err != nil {
-		t.Fatal(err)
-	}
-	removeLeftovers()
-	net := newNetwork()
-	t.Cleanup(func() {
-		if err := net.close(); err != nil {
-			t.Error(err)
-		}
-	})
-	defer interruptible(net)()
-	needs := &script{name: "soak", cable: true, disk: true, trace: true}
-	lacks := lacks{cable: net.why, disk: mountable(t.TempDir()), trace: traceable()}
-	if why := lacks.of(needs); why != "" {
-		testkit.LeaveOut(t, "%s", why)
-	}
-	c, err := newCluster(net, t.TempDir(), needs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &soak{plan: plan, label: "the start", scene: &scene{
-		t: t, script: needs, cluster: c, record: newRecord(),
-		touched: map[string]bool{}, hit: map[string]bool{}, down: map[string]bool{}, away: map[int]bool{}, gone: map[int]bool{},
-		dark: map[string]time.Time{}, policies: map[presence.Version]bool{},
-	}, earlier: map[place][]write{}}
-	defer s.close()
-	if err := s.open(); err != nil {
-		t.Fatal(err)
-	}
-	s.run()
-}
 
 const (
 	soakPatience = 4 * time.Minute // for each wait; it outlasts a hold-down, and minutes of a saturated machine
@@ -68,18 +27,11 @@ type soak struct {
 	label string    // of the current round
 	meter *resourceMeter
 
-	generations []*generation     // of the current round; the last one is scene.onceWriters
+	generations []*onceWriters    // of the current round; the last one is scene.onceWriters
 	writers     int               // once-writers so far
 	earlier     map[place][]write // what the generations of earlier rounds must still show
 	changes     int               // acknowledged in judged rounds
 	overruns    int               // steps that missed a deadline of their own
-}
-
-// generation is a set of once-writers with new users. When it is retired its values rest, so that no later write
-// hides a lost one.
-type generation struct {
-	*onceWriters
-	mixed bool // a node ran a release meanwhile
 }
 
 func (s *soak) open() error {
@@ -123,7 +75,7 @@ func (s *soak) close() {
 
 func (s *soak) run() {
 	s.began = time.Now()
-	progress("soak: seed %d, %s, %d rounds, %d users", *anybodySeed, s.plan.length, len(s.plan.rounds), s.plan.users)
+	progress("soak: seed %d, %s, %d rounds, %d users", s.plan.seed, s.plan.length, len(s.plan.rounds), s.plan.users)
 	for i, r := range s.plan.rounds {
 		s.label = fmt.Sprintf("round %d of %d, %s", i+1, len(s.plan.rounds), r.name)
 		s.stall = newStall()
@@ -140,7 +92,7 @@ func (s *soak) run() {
 	s.judgeRound()
 	s.judgeEnd()
 	progress("soak: seed %d: %d failed checks in %s; %d changes acknowledged, %d steps overran, %d resyncs of the feed",
-		*anybodySeed, len(s.failures), time.Since(s.began).Round(time.Second), s.changes, s.overruns, s.figures.resyncs)
+		s.plan.seed, len(s.failures), time.Since(s.began).Round(time.Second), s.changes, s.overruns, s.figures.resyncs)
 }
 
 // timedVerbs have deadlines that only a machine with spare CPU meets.
@@ -150,7 +102,6 @@ var timedVerbs = []string{"start", "stop", "drain", "broken", "fill", "free"}
 func (s *soak) perform(steps []step) {
 	for _, st := range steps {
 		err := s.do(st)
-		s.noteReleases()
 		switch {
 		case err == nil:
 		case slices.Contains(timedVerbs, st.verb):
@@ -168,11 +119,12 @@ func (s *soak) verdict(check string, err error) string {
 		return check + " ok"
 	}
 	s.failed("%s: %s", s.label, check)
-	s.t.Errorf("seed %d, %s: %s: FAILED: %v", *anybodySeed, s.label, check, err)
+	s.t.Errorf("seed %d, %s: %s: FAILED: %v", s.plan.seed, s.label, check, err)
 	return check + " FAILED"
 }
 
-// nextGeneration retires the once-writers and starts new ones.
+// nextGeneration retires the once-writers and starts new ones, with new users. The values of a retired generation rest,
+// so that no later write hides a lost one.
 func (s *soak) nextGeneration() {
 	if s.onceWriters != nil {
 		s.onceWriters.quiet(true)
@@ -181,16 +133,9 @@ func (s *soak) nextGeneration() {
 	for range soakWriters {
 		writer := onceWriterFirst + s.writers
 		s.writers++
-		k.wg.Go(func() { k.live(writer, rand.New(rand.NewPCG(*anybodySeed, uint64(writer)))) })
+		k.wg.Go(func() { k.live(writer, rand.New(rand.NewPCG(s.plan.seed, uint64(writer)))) })
 	}
-	s.onceWriters, s.generations = k, append(s.generations, &generation{onceWriters: k})
-	s.noteReleases()
-}
-
-func (s *soak) noteReleases() {
-	if len(s.cluster.releases) > 0 {
-		s.generations[len(s.generations)-1].mixed = true
-	}
+	s.onceWriters, s.generations = k, append(s.generations, k)
 }
 
 // recovered restarts nodes that have ended, and returns nil when all agree and have their copies.
@@ -200,7 +145,7 @@ func (s *soak) recovered() error {
 			continue
 		}
 		if !s.down[n.name] {
-			s.verdict(n.name+" runs", fmt.Errorf("it has ended by itself (%w):\n%s", n.err, n.tail(3000)))
+			s.verdict(n.name+" runs", fmt.Errorf("it has ended by itself (%w):\n%s", n.exit(), n.tail(3000)))
 		}
 		s.down[n.name] = true
 		s.feed.renewed()
@@ -216,18 +161,19 @@ func (s *soak) recovered() error {
 
 // await polls for up to soakPatience. It slows down, to add little load to a cluster in trouble.
 func (s *soak) await(check func() error) error {
-	began := time.Now()
-	for tell := 15 * time.Second; ; {
+	began, tell := time.Now(), 15*time.Second
+	return testkit.Poll(soakPatience, func() error {
 		err := check()
-		if err == nil || time.Since(began) > soakPatience {
-			return err
+		if err == nil {
+			return nil
 		}
 		if time.Since(began) > tell {
 			progress("soak: %s: waiting for more than %s: %v", s.label, tell, err)
 			tell *= 4
 		}
 		pause(s.t.Context(), min(pollEvery+time.Since(began)/10, 5*time.Second))
-	}
+		return err
+	})
 }
 
 // rotateLogs empties the nodes' logs, which steps search, and appends them to those in -clustertest.logs.

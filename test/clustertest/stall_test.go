@@ -5,8 +5,6 @@ import (
 	"runtime"
 	"sync"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // tooLong is a time in which a node that gets as little of the machine as the
@@ -41,14 +39,6 @@ func newStall() *stall {
 		}))
 	}
 	return s
-}
-
-// stayOn binds the goroutine to a CPU, if it may be, until it ends.
-func stayOn(cpu int) {
-	runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
-	var only unix.CPUSet
-	only.Set(cpu)
-	_ = unix.SchedSetaffinity(0, &only) // else it measures what any CPU gives it
 }
 
 // pulse calls f every so often, with the time since it did last, until it is

@@ -186,7 +186,7 @@ func (u *user) publish(ctx context.Context, n int, due time.Time) {
 			u.doubt(err)
 		}
 		select {
-		case <-time.After(wait):
+		case <-time.After(wait): // the delay that the answer asks for
 		case <-ctx.Done():
 			if u.crowd.ctx.Err() == nil && !u.isGone() {
 				u.crowd.record.refused(givenUp + reason(err))

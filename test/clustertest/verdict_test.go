@@ -16,7 +16,7 @@ import (
 const healTime = 75 * time.Second
 
 func waitForHeal() time.Duration {
-	if *runFull {
+	if tier == longTier {
 		return healTime
 	}
 	return 0
@@ -32,9 +32,9 @@ func (p *scene) correct(most time.Duration) error {
 	p.quiet(true)
 	defer p.quiet(false)
 	began := time.Now()
-	err := poll(most, p.equal)
+	err := testkit.Poll(most, p.equal)
 	if err != nil {
-		if late := poll(waitForHeal(), p.equal); late == nil {
+		if late := testkit.Poll(waitForHeal(), p.equal); late == nil {
 			err = fmt.Errorf("%w\n\tit came after %s", err, time.Since(began).Round(time.Millisecond))
 		} else {
 			err = fmt.Errorf("%w\n\tand later: %w", err, late)
@@ -183,7 +183,7 @@ func (p *scene) mayVanish(watcher, user int) bool {
 
 // ghosts waits until nobody is shown whose device went with its gateway.
 func (p *scene) ghosts(most time.Duration) error {
-	err := poll(time.Until(p.fault.Add(most)), func() error {
+	err := testkit.Poll(time.Until(p.fault.Add(most)), func() error {
 		truth, err := p.truthOf(sorted(p.gone)) // the others go on publishing
 		if err != nil {
 			return err

@@ -1,0 +1,5 @@
+//go:build integration && !long
+
+package clustertest
+
+const tier = integrationTier

@@ -1,0 +1,5 @@
+//go:build long
+
+package clustertest
+
+const tier = longTier

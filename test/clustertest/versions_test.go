@@ -1,0 +1,61 @@
+package clustertest
+
+import (
+	_ "embed"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"rollcall/internal/testkit"
+)
+
+// releaseList has a line with the name and the commit of each release, oldest first. tools/buildrelease reads it too.
+//
+//go:embed releases.txt
+var releaseList string
+
+var releases = func() (names []string) {
+	for line := range strings.Lines(releaseList) {
+		names = append(names, strings.Fields(line)[0])
+	}
+	return names
+}()
+
+var (
+	firstRelease, secondRelease, thirdRelease = releases[0], releases[1], releases[2]
+	lastRelease                               = releases[len(releases)-1]
+)
+
+const today = "" // the program under test
+
+// atLeast reports whether a release, or today's program, is as new as another release.
+func atLeast(release, other string) bool {
+	return release == today || slices.Index(releases, release) >= slices.Index(releases, other)
+}
+
+// buildRelease builds the node of a release, unless it is there. The options are those of tools/buildrelease.
+func buildRelease(t *testing.T, release string, options ...string) {
+	t.Helper()
+	testkit.Slow(t)
+	testkit.Program(t, "git")
+	testkit.Must(t, command(inRepository("tools", "buildrelease"), append([]string{release}, options...)...))
+}
+
+// releasedProgram is the path of a program that buildRelease has built.
+func releasedProgram(release, name string) string { return inRepository("bin", release, "bin", name) }
+
+func TestEveryReleaseHasItsScenarioAndLists(t *testing.T) {
+	all := scripts(t)
+	for _, release := range releases {
+		if !slices.ContainsFunc(all, func(s *script) bool { return s.oldest == release && strings.HasPrefix(s.name, "upgrade") }) {
+			t.Errorf("no scenario upgrades from %s", release)
+		}
+		for _, list := range []string{"test/surface/testdata/surface", "cmd/node/testdata/flags", "cmd/loadtest/cli/testdata/flags"} {
+			if _, err := os.Stat(inRepository(fmt.Sprintf("%s-%s.txt", list, release))); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}
