@@ -4,13 +4,16 @@
 //
 // It compares the packages, by default all that the release lets other modules import, with the library behind
 // apidiff. The apidiff command is not enough: it reports a type as changed when the type has moved to an internal
-// package and left an alias, although programs still compile.
+// package and left an alias, although programs still compile. It also misses changes to such a type in later releases.
+//
+// The last release is enough, because it has passed this check against the one before.
 package main
 
 import (
 	"errors"
 	"fmt"
 	"go/types"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -19,11 +22,12 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// exempt matches the packages without a promise: internal ones, and those that only serve the project's tests.
-var exempt = regexp.MustCompile(`/internal(/|$)|^rollcall/(norace|clustertest)(/|$)`)
+// exempt matches the packages without a promise: internal ones, and those of the cluster tests. Other support for tests,
+// such as gatewaytest, has been promised since the second release.
+var exempt = regexp.MustCompile(`/internal(/|$)|^rollcall/test/clustertest(/|$)`)
 
 // releaseFlags are those of tools/buildrelease, so that the release's packages are found in the build cache.
-var releaseFlags = []string{"-gcflags=rollcall/...=-dwarf=false -l"}
+var releaseFlags = []string{"-gcflags=rollcall/...=-l -dwarf=false"}
 
 func main() {
 	if len(os.Args) < 3 {
@@ -56,9 +60,9 @@ func compare(releaseDir, currentDir string, patterns []string) (breaks []string,
 	if err != nil {
 		return nil, err
 	}
-	for path, old := range released {
+	for _, path := range slices.Sorted(maps.Keys(released)) { // the first of several aliases gets the type
 		if current[path] != nil {
-			undoMoves(old, current[path])
+			undoMoves(released[path], current[path])
 		}
 	}
 	for path, old := range released {
@@ -116,18 +120,25 @@ func incompatible(old, current *types.Package) (messages []string) {
 	return messages
 }
 
-// undoMoves finds each released type that is now an alias of an internal type. It declares that type in its released
-// package again, in memory, so that apidiff compares its fields, its methods and every signature that uses it.
+// undoMoves finds each released type that is an alias of an internal type, in the release or now. It declares that type
+// in its released package again, in memory, so that apidiff compares its fields, its methods and every signature that
+// uses it.
 func undoMoves(old, current *types.Package) {
 	for _, name := range old.Scope().Names() {
 		was, isType := old.Scope().Lookup(name).(*types.TypeName)
 		is, stillType := current.Scope().Lookup(name).(*types.TypeName)
-		if !isType || !stillType || !was.Exported() || was.IsAlias() {
-			continue
-		}
-		target, ok := types.Unalias(is.Type()).(*types.Named)
-		if ok && target.Obj().Pkg() != nil && exempt.MatchString(target.Obj().Pkg().Path()) {
-			*target.Obj() = *types.NewTypeName(is.Pos(), current, name, target)
+		if isType && stillType && was.Exported() && (!was.IsAlias() || undoMove(was)) {
+			undoMove(is)
 		}
 	}
+}
+
+// undoMove declares an internal type in the place of its alias, and reports whether the name was such an alias.
+func undoMove(alias *types.TypeName) bool {
+	target, ok := types.Unalias(alias.Type()).(*types.Named)
+	if !ok || target.Obj().Pkg() == nil || !exempt.MatchString(target.Obj().Pkg().Path()) {
+		return false
+	}
+	*target.Obj() = *types.NewTypeName(alias.Pos(), alias.Pkg(), alias.Name(), target)
+	return true
 }

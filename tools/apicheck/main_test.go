@@ -30,10 +30,11 @@ func TestBreaksAreFoundBehindAliases(t *testing.T) {
 			func (*Damaged) M() {}
 			func Gone() {}
 			func Use(Kept) {}`,
-		"b/b.go":          "package b",
-		"c/c.go":          usesKept,
-		"norace/n.go":     "package norace",
-		"internal/i/i.go": "package i",
+		"b/b.go":                      "package b",
+		"c/c.go":                      usesKept,
+		"test/clustertest/calls/c.go": "package calls",
+		"gateway/gatewaytest/g.go":    "package gatewaytest",
+		"internal/i/i.go":             "package i",
 	})
 	current := module(t, map[string]string{
 		"a/a.go": `package a
@@ -50,9 +51,30 @@ func TestBreaksAreFoundBehindAliases(t *testing.T) {
 	got, err := compare(release, current, nil)
 	want := []string{
 		"rollcall/a: (*Damaged).M: removed", "rollcall/a: Damaged.Y: removed", "rollcall/a: Gone: removed",
-		"rollcall/b: package removed",
+		"rollcall/b: package removed", "rollcall/gateway/gatewaytest: package removed",
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestBreaksAreFoundBehindAliasesOfTheRelease(t *testing.T) {
+	withAliases := func(internal, types string) string {
+		return module(t, map[string]string{
+			"a/a.go": `package a
+				import moved "rollcall/internal/` + internal + `"
+				type Kept = moved.Kept
+				type Damaged = moved.Damaged
+				func Use(Kept) {}`,
+			"internal/" + internal + "/moved.go": "package moved\n" + types,
+		})
+	}
+	release := withAliases("first", "type Kept struct{ X int }; type Damaged struct{ X, Y int }; func (*Damaged) M() {}")
+	for _, internal := range []string{"first", "second"} {
+		got, err := compare(release, withAliases(internal, "type Kept struct{ X, Added int }; type Damaged struct{ X int }"), nil)
+		want := []string{"rollcall/a: Damaged.Y: removed", "rollcall/a: rollcall/internal/first.(*rollcall/a.Damaged).M: removed"}
+		if err != nil || !slices.Equal(got, want) {
+			t.Errorf("with the types in internal/%s: got %q, %v; want %q", internal, got, err, want)
+		}
 	}
 }
