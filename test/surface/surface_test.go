@@ -23,7 +23,7 @@ var writeSurface = flag.String("surface", "", "file to which the names that user
 // may come. Flags are compared in cmd/node and cmd/loadtest, the Go SDK in client.
 func TestReleasesKeepTheirNames(t *testing.T) {
 	testkit.NoRace(t)
-	names := slices.Concat(nodeNames(t), adminFields(), scenarioNames("", ""))
+	names := slices.Concat(nodeNames(t), directoryRoutes(t), describedNames(t), describedMetrics(t), adminFields(), scenarioNames("", ""))
 	for _, metric := range scenario.Metrics() {
 		names = append(names, "scenario metric "+metric)
 	}
