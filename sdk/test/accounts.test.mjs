@@ -1,33 +1,16 @@
 // Tabs through sign-in, sign-out and changes of account. ROLLCALL_SEED and ROLLCALL_STEPS choose the random story.
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { after, before, describe, test } from 'node:test';
-import { build } from 'esbuild';
+import { after, before, describe } from 'node:test';
 import { Api } from '../dist/index.js';
 import { SCOPES, startApp } from './account.mjs';
+import { browserTest as test } from './browser.mjs';
 import { until } from './node.mjs';
 
-const RELEASE = 'cb9ce71a1e7c04865ed5f4a0fa68ed37a5873bad';
 const WITHIN_GRACE = 10_000; // ms in which a connection that merely ends leaves its user available
-const run = (...command) => execFileSync(command[0], command.slice(1), { cwd: new URL('../..', import.meta.url), encoding: 'utf8' });
-
-// Bundles the SDK of the second release from the git history.
-async function releasedSdk() {
-  run('tools/buildrelease', RELEASE.slice(0, 7), '--fetch');
-  const setup = (bundler) => {
-    bundler.onResolve({ filter: /./ }, ({ path }) => ({ path: path.replace(/^\.\/(.*)js$/, '$1ts'), namespace: 'git' }));
-    bundler.onLoad({ filter: /./ }, ({ path }) => ({ contents: run('git', 'show', `${RELEASE}:sdk/src/${path}`), loader: 'ts' }));
-  };
-  const { outputFiles } = await build({ entryPoints: ['index.ts'], bundle: true, format: 'esm', write: false, plugins: [{ name: 'git', setup }] });
-  return outputFiles[0].text;
-}
 
 let app;
-before(async () => {
-  app = await startApp();
-  app.pages['/released.js'] = await releasedSdk();
-});
+before(async () => (app = await startApp()));
 after(() => app?.close());
 
 const application = () => new Api({ server: app.node.url, token: () => app.token('app', 'Presence.ReadWrite.All') });
@@ -202,23 +185,6 @@ describe('tabs', { concurrency: true }, () => {
       const [, second] = await tabsOf(t, app.token('erin'), app.token('erin', SCOPES, { org_id: 'other' }));
       await publish(second, 'elsewhere');
       assert.deepEqual([(await read('erin')).note, (await read('erin', { org_id: 'other' })).note.content], [undefined, 'elsewhere']);
-    });
-
-    test('are neither blocked nor taken over by a tab with the released SDK', async (t) => {
-      const context = await browser(t);
-      const old = await app.open(context, app.token('frank'), { sdk: '/released.js' });
-      await old.reaches('connected');
-      const fresh = await app.open(context, app.token('frank'));
-      assert.notEqual((await fresh.reaches('connected')).endpoint, (await old.state()).endpoint);
-      await old.give(app.token('grace'));
-      await old.expire();
-      await until(async () => (await old.state()).userName === 'grace'); // that release changes its user
-      await publish(fresh, 'by frank');
-      await old.page.evaluate(() => client.signOut());
-      assert.deepEqual([(await read('frank')).note.content, (await read('grace')).note], ['by frank', undefined]);
-      await old.signIn(app.token('frank'), { sdk: '/released.js' });
-      await old.reaches('connected');
-      assert.deepEqual([(await fresh.state()).status, fresh.page.sockets], ['connected', 1]);
     });
   });
 

@@ -1,8 +1,8 @@
 // The hooks under StrictMode and the elements, with a real client in a page.
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { after, before } from 'node:test';
 import { Api } from '../dist/index.js';
-import { bundle, openPage, site } from './browser.mjs';
+import { browserTest as test, bundle, openPage, site } from './browser.mjs';
 import { ids, until } from './node.mjs';
 
 const app = `

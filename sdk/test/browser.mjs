@@ -3,17 +3,24 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import path from 'node:path';
+import { test } from 'node:test';
 import { build } from 'esbuild';
-import { chromium } from 'playwright-core';
+import playwright from 'playwright-core';
+import { chromium, hasBrowser } from '../../test/e2e/programs.mjs';
+import { leaveOut } from './leaveout.mjs';
 import { Node } from './node.mjs';
 
 const home = new URL('..', import.meta.url).pathname;
 const types = { '.js': 'text/javascript', '.html': 'text/html', '.css': 'text/css' };
-const flags = ['--no-sandbox', '--disable-gpu', '--disable-software-rasterizer', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'];
 
-export const launch = () => chromium.launch({ executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium-headless-shell', args: flags });
+export const launch = () => playwright.chromium.launch(chromium);
 
-/** Serves a folder and `pages`, by path; starts a node for their origin with `nodeFlags`, and a browser. A page may be a handler. */
+/** Declares a test that needs a browser. Without one it is left out. */
+export function browserTest(name, run) {
+  void test(name, hasBrowser ? run : (t) => leaveOut(t, 'there is no browser: CHROMIUM names one'));
+}
+
+/** Serves a folder and `pages`, by path; starts a node for their origin with `nodeFlags`, and a browser if there is one. A page may be a handler. */
 export async function site(pages = {}, folder = home, nodeFlags = []) {
   const server = createServer(async (request, answer) => {
     const { pathname } = new URL(request.url, 'http://site');
@@ -25,12 +32,12 @@ export async function site(pages = {}, folder = home, nodeFlags = []) {
   const origin = `http://127.0.0.1:${server.address().port}`;
   const [node, browser] = await Promise.all([
     Node.start('--origin', origin, ...nodeFlags),
-    launch(),
+    hasBrowser ? launch() : undefined,
   ]);
   return {
     origin, node, browser,
     async close() {
-      await browser.close();
+      await browser?.close();
       server.close();
       await node.stop();
     },

@@ -1,8 +1,8 @@
 // The elements in a page: what they show, to everybody, and how many people a list takes.
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
-import { after, before, test } from 'node:test';
-import { openPage, site } from './browser.mjs';
+import { after, before } from 'node:test';
+import { browserTest as test, openPage, site } from './browser.mjs';
 
 // The client is a stand-in whose people the test sets.
 const page = `<!doctype html><html lang="en"><title>elements</title><meta name="color-scheme" content="light dark"><style>html { background: Canvas }</style><link rel="icon" href="data:,"><main><h1>People</h1>

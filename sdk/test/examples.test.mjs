@@ -4,7 +4,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { after, before, test } from 'node:test';
 import { Api } from '../dist/index.js';
-import { openPage, site } from './browser.mjs';
+import { browserTest, openPage, site } from './browser.mjs';
 import { ids, until } from './node.mjs';
 
 const path = (name) => new URL(name, import.meta.url).pathname;
@@ -20,7 +20,7 @@ after(() => at?.close());
 const say = (activity) => bob.publish({ source: 'app', key: 'tests', availability: 'Busy', activity });
 const open = (name) => openPage(at.browser, `${at.origin}/${name}/index.html?node=${at.node.url}`);
 
-test('the page shows colleagues by their badges, and its user picks a status', async () => {
+browserTest('the page shows colleagues by their badges, and its user picks a status', async () => {
   const page = await open('page');
   await say('InACall');
   await page.getByText('Bob').getByText('In a call').waitFor();
@@ -37,7 +37,7 @@ test('the page shows colleagues by their badges, and its user picks a status', a
   await page.close();
 });
 
-test('the React app follows', async () => {
+browserTest('the React app follows', async () => {
   const page = await open('react');
   await page.getByRole('status').getByText('connected').waitFor();
   await say('InAConferenceCall');

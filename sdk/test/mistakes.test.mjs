@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import { Api, connect } from '../dist/index.js';
 import { SCOPES, startApp } from './account.mjs';
-import { openPage } from './browser.mjs';
+import { browserTest, openPage } from './browser.mjs';
 import { until } from './node.mjs';
 import { Script, settle, tokenFor } from './script.mjs';
 
@@ -16,6 +16,7 @@ let context;
 let tab;
 before(async () => {
   app = await startApp();
+  if (!app.browser) return;
   context = await app.browser.newContext();
   tab = await app.open(context, app.token('alice'));
 });
@@ -39,7 +40,7 @@ async function warningsOf({ page }) {
   return page.warnings.splice(0);
 }
 
-test('each mistake gives one warning with its cause and remedy', async (t) => {
+browserTest('each mistake gives one warning with its cause and remedy', async (t) => {
   const proxy = await listen(t, (_, answer) => answer.writeHead(426, { 'Access-Control-Allow-Origin': '*' }).end());
   const dead = await listen(t, ({ socket }) => socket.destroy());
   const good = app.token('bob');
@@ -61,7 +62,7 @@ test('each mistake gives one warning with its cause and remedy', async (t) => {
   }
 });
 
-test('a wrong origin is named', async (t) => {
+browserTest('a wrong origin is named', async (t) => {
   const origin = await listen(t, async ({ url }, answer) => {
     const file = await fetch(app.origin + url);
     answer.setHeader('Content-Type', file.headers.get('Content-Type')).end(await file.text());
@@ -71,7 +72,7 @@ test('a wrong origin is named', async (t) => {
   await assert.rejects(foreign.page.evaluate(() => client.api.settings()), /check server, and the node's --origin/);
 });
 
-test('a lost connection and signing out give no warning', async () => {
+browserTest('a lost connection and signing out give no warning', async () => {
   await tab.signIn(app.token('carol'));
   await tab.reaches('connected');
   const { sockets } = tab.page;
@@ -83,7 +84,7 @@ test('a lost connection and signing out give no warning', async () => {
   assert.deepEqual(tab.page.warnings, []);
 });
 
-test('a server that is unset or lacks its scheme is no path of the page', async () => {
+browserTest('a server that is unset or lacks its scheme is no path of the page', async () => {
   const token = app.token('dave');
   for (const server of [undefined, null, 'undefined/presence', 'presence.example.com', '127.0.0.1:8080', 'localhost', 'ws://127.0.0.1']) {
     await assert.rejects(tab.signIn(token, { server }), /server must be an address/, `${server}`);
@@ -145,7 +146,7 @@ async function example(file, marker) {
   return blocks.map((block) => block.split('```')[0]).find((block) => block.includes(marker));
 }
 
-test("the README's example runs with the documented token endpoint", async (t) => {
+browserTest("the README's example runs with the documented token endpoint", async (t) => {
   const { presenceToken } = await import(`data:text/javascript,${encodeURIComponent(await example('../../docs/clients.md', 'presenceToken'))}`);
   const tokenUrl = await listen(t, async (request, answer) => {
     const { scope, ...form } = Object.fromEntries(new URLSearchParams(await text(request)));

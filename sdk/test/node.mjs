@@ -1,6 +1,6 @@
 // The node that the tests speak to, and the people of its demo directory.
-process.env.ROLLCALL_NODE ??= new URL('../../bin/node', import.meta.url).pathname;
-export const { Node } = await import('../../test/e2e/graph/node.mjs');
+export { Node } from '../../test/e2e/graph/node.mjs';
+export { until } from '../../test/e2e/until.mjs';
 
 export const ids = {
   alice: '8:orgid:a11ce000-6c1f-4f0e-a9be-000000000001',
@@ -15,13 +15,4 @@ export async function setGrace(node, grace) {
   const path = '/admin/v1/tenants/5c0a7a10-9d3e-4b61-8f21-000000000001/policy';
   const answer = await fetch(node.url + path, { method: 'PUT', headers, body: JSON.stringify({ grace }) });
   if (!answer.ok) throw new Error(await answer.text());
-}
-
-/** Waits for a condition; fails with what it says after so long. */
-export async function until(holds, ms = 20_000) {
-  for (const end = Date.now() + ms; ; await new Promise((resolve) => setTimeout(resolve, 20))) {
-    const value = await holds();
-    if (value) return value;
-    if (Date.now() > end) throw new Error(`not so within ${ms} ms: ${holds}`);
-  }
 }

@@ -1,8 +1,8 @@
 // Tabs of one person in one browser, against a running node.
 import assert from 'node:assert/strict';
-import { after, before, test } from 'node:test';
+import { after, before } from 'node:test';
 import { Api } from '../dist/index.js';
-import { openPage, site } from './browser.mjs';
+import { browserTest as test, openPage, site } from './browser.mjs';
 import { ids, setGrace, until } from './node.mjs';
 
 const page = `<!doctype html><title>tab</title><link rel="icon" href="data:,"><script type="module">

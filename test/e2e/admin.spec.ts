@@ -45,7 +45,7 @@ test.afterAll(async () => {
 });
 
 async function open(browser: Browser, url: string, options: BrowserContextOptions = {}): Promise<Window> {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, locale: 'en-GB', reducedMotion: 'reduce', ...options });
+  const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, locale: 'en-GB', reducedMotion: 'reduce', serviceWorkers: 'block', ...options });
   const window = new Window(await context.newPage());
   windows.push(window);
   await window.page.goto(url);
@@ -68,7 +68,7 @@ async function inspect(page: Page, name: string, colorScheme: 'light' | 'dark'):
 const member = (page: Page, name: string) => page.getByRole('row', { name: new RegExp(`^${name}`) });
 const region = (page: Page, name: string) => page.getByRole('region', { name });
 
-test('a help desk finds out why a person is shown so, and locks them out', async ({ browser }) => {
+test('a help desk finds out why a person is shown so, and locks them out', { tag: '@integration' }, async ({ browser }) => {
   const alice = await open(browser, `${nodes[1].url}/?as=alice#accounts`);
   const bob = await open(browser, `${nodes[2].url}/?as=bob#accounts`);
   await connected(alice, bob);
@@ -179,7 +179,7 @@ test('a token decides what is offered, stays in its tab, and can be withdrawn', 
   expect(await page.evaluate(() => sessionStorage.length)).toBe(0);
 });
 
-test('the page plots the load, and says when a member or its own node does not answer', async ({ browser }) => {
+test('the page plots the load, and says when a member or its own node does not answer', { tag: '@integration' }, async ({ browser }) => {
   const bob = await open(browser, `${nodes[1].url}/?as=bob#accounts`);
   await connected(bob);
   const { page } = await open(browser, nodes[0].admin);

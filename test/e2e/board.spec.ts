@@ -2,13 +2,14 @@
 import { accessible, shoot } from './looks';
 import { connected, expect, test } from './windows';
 
-test('a board shows changes, turns its pages, opens while the node is away, and ends with its key', async ({ node, open }) => {
+test('a board shows changes, turns its pages, opens while the node is away, and ends with its key', { tag: '@integration' }, async ({ node, open }) => {
   const bob = await open('bob');
   await connected(bob);
   const key = await node.command('keys', 'create', 'wall', '--scope', 'read');
   const urls: string[] = [];
   const wall = await open(`#board&key=${key}`, {
     viewport: { width: 1600, height: 900 },
+    serviceWorkers: 'allow',
     prepare: (page) => page.on('request', (request) => urls.push(request.url())).clock.install(),
   });
   const { page } = wall;

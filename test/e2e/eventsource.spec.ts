@@ -14,7 +14,7 @@ let origin: string;
 let node: Node;
 
 test.beforeAll(async () => {
-  const watch = /```js\n(async function watch\(.*?)```/s.exec(await readFile(path.join(__dirname, '../../docs/protocol.md'), 'utf8'))![1];
+  const watch = /```js\n(async function watch\(.*?)```/s.exec(await readFile(path.join(import.meta.dirname, '../../docs/protocol.md'), 'utf8'))![1];
   site = createServer((_, answer) => answer.setHeader('Content-Type', 'text/html').end(`<!doctype html>
     <meta charset="utf-8"><title>Bob</title><output aria-label="Bob"></output><script>
     const node = new URLSearchParams(location.search).get('node');

@@ -1,20 +1,19 @@
-// The pictures of docs/loadtest.md, from a real run: LOADTEST names the program, PICTURES the directory to write to. Without
-// them there is nothing to do here.
+// The pictures of docs/loadtest.md, from a real run. They stay in test-results unless PICTURES names another directory.
+// The manual's are of SCENARIO=chaos.
 import { expect, test, type Page } from '@playwright/test';
 import { spawn } from 'node:child_process';
-import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
+import { readFile, stat } from 'node:fs/promises';
+import { loadtest, rollcall } from './programs.mjs';
 import { screen } from './terminal';
 
-const { LOADTEST: program, PICTURES: pictures, SCENARIO: scenario = 'chaos' } = process.env;
+const { PICTURES: pictures = 'test-results', SCENARIO: scenario = 'smoke' } = process.env;
 const COLUMNS = 92;
 const ROWS = 34;
 const MOST_BYTES = 300 * 1024;
 
 /** Runs the load tester in a terminal; what it writes is handed on as it comes. */
 function inTerminal(directory: string, wrote: (all: string) => void): Promise<number | null> {
-  const command = `stty cols ${COLUMNS} rows ${ROWS} && exec ${program} run ${scenario} --report ${directory}/out`;
+  const command = `stty cols ${COLUMNS} rows ${ROWS} && exec '${loadtest}' run ${scenario} --node '${rollcall}' --report '${directory}/out'`;
   const child = spawn('script', ['-qefc', command, '/dev/null'], { stdio: ['pipe', 'pipe', 'inherit'] });
   let all = '';
   child.stdout.setEncoding('utf8').on('data', (text) => wrote((all += text)));
@@ -37,10 +36,9 @@ async function shoot(page: Page, name: string): Promise<void> {
   expect((await stat(file)).size).toBeLessThan(MOST_BYTES);
 }
 
-test('the pictures of the load tester', async ({ page }) => {
-  test.skip(!program || !pictures, 'make load-pictures takes them');
+test('the pictures of the load tester', { tag: '@integration' }, async ({ page }, info) => {
   test.setTimeout(10 * 60_000);
-  const directory = await mkdtemp(path.join(tmpdir(), 'rollcall-pictures-'));
+  const directory = info.outputPath();
   let live: string[] = [];
   // The screen of the load at about three quarters of it.
   const code = await inTerminal(directory, (all) => {
@@ -60,5 +58,4 @@ test('the pictures of the load tester', async ({ page }) => {
   await page.setViewportSize({ width: 1000, height: 1200 });
   await page.getByRole('heading', { name: 'Over time' }).evaluate((h) => h.scrollIntoView());
   await shoot(page, 'loadtest-time');
-  await rm(directory, { recursive: true });
 });

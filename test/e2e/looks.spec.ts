@@ -9,7 +9,7 @@ import { connected, expect, test } from './windows';
 const MOST_BYTES = 200 * 1024; // of the README's picture
 const LAPTOP = { width: 1366, height: 812 };
 
-test('light, dark, dense, on a phone and lost, each without an accessibility violation; the picture of the README', async ({ node, open }) => {
+test('light, dark, dense, on a phone and lost, each without an accessibility violation; the picture of the README', { tag: '@integration' }, async ({ node, open }) => {
   test.slow();
   const alice = await open('alice#everybody', { viewport: LAPTOP });
   const { page } = alice;

@@ -6,7 +6,9 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { rollcall } from './programs.mjs';
 import type { Sample } from './samples';
+import { until } from './until.mjs';
 
 const START_TIME = 30_000;
 
@@ -16,7 +18,7 @@ export class Node {
 
   private constructor(readonly url: string, private readonly args: string[], private readonly directory: string) {}
 
-  static async start(program = process.env.ROLLCALL_NODE, ...flags: string[]): Promise<Node> {
+  static async start(program = rollcall, ...flags: string[]): Promise<Node> {
     const [port, admin] = await freePorts(2);
     const directory = await mkdtemp(path.join(tmpdir(), 'rollcall-e2e-'));
     const data = path.join(directory, 'store'); // the node writes its development key beside it
@@ -27,8 +29,7 @@ export class Node {
   }
 
   /** Starts a program, the one under test, on the node's address and data and waits until it is ready. */
-  async run(program = process.env.ROLLCALL_NODE): Promise<void> {
-    if (!program) throw new Error('ROLLCALL_NODE or ROLLCALL_RELEASE names no program: run make e2e');
+  async run(program = rollcall): Promise<void> {
     const child = spawn(program, this.args, { stdio: ['ignore', 'pipe', 'pipe'] });
     this.child = child;
     child.stdout!.on('data', (text) => (this.output += text));
@@ -39,12 +40,9 @@ export class Node {
   }
 
   private async ready(): Promise<void> {
-    for (const end = Date.now() + START_TIME; Date.now() < end; ) {
-      const answer = await fetch(`${this.url}/readyz`).catch(() => undefined);
-      if (answer?.ok) return;
-      await new Promise((resolve) => setTimeout(resolve, 25));
-    }
-    throw new Error(`the node is not ready after ${START_TIME} ms:\n${this.output}`);
+    await until(async () => (await fetch(`${this.url}/readyz`).catch(() => undefined))?.ok, START_TIME).catch(() => {
+      throw new Error(`the node is not ready after ${START_TIME} ms:\n${this.output}`);
+    });
   }
 
   /** The URL of the admin listener. */
@@ -55,7 +53,7 @@ export class Node {
   /** Runs a command of the program against this node, and returns its output. */
   async command(...args: string[]): Promise<string> {
     const env = { ...process.env, ROLLCALL_ADMIN: this.admin };
-    return (await promisify(execFile)(process.env.ROLLCALL_NODE!, args, { env })).stdout.trim();
+    return (await promisify(execFile)(rollcall, args, { env })).stdout.trim();
   }
 
   /** Adds people to the directory of the home tenant. */

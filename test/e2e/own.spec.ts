@@ -17,7 +17,7 @@ const countNotifications = (page: Page) => page.addInitScript(() => {
 });
 
 test('a plan shows with since and free at; an alert notifies once; working hours show', async ({ open }) => {
-  const [alice, bob] = await Promise.all([open('alice', utc), open('bob', { ...utc, prepare: countNotifications })]);
+  const [alice, bob] = await Promise.all([open('alice', utc), open('bob', { ...utc, serviceWorkers: 'allow', prepare: countNotifications })]);
   await connected(alice, bob);
   const end = inMinutes(90);
   await alice.button('Plan ahead').click();
@@ -141,7 +141,7 @@ test('work in another window counts as activity, and a locked screen is away', a
 });
 
 test('the page speaks the browser’s language or the chosen one, and can be installed', async ({ open }) => {
-  const { page, status } = await open('alice#everybody', { locale: 'de-DE', viewport: { width: 1366, height: 768 } });
+  const { page, status } = await open('alice#everybody', { locale: 'de-DE', serviceWorkers: 'allow', viewport: { width: 1366, height: 768 } });
   await expect(status).toHaveText('Verfügbar');
   await expect(page.locator('html')).toHaveAttribute('lang', 'de');
   await expect(page.locator('.count').first()).toHaveText(/^[1-9]\d* verfügbar$/);

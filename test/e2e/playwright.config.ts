@@ -1,9 +1,9 @@
 import { defineConfig } from '@playwright/test';
-import { chromium } from './chromium';
+import { chromium } from './programs.mjs';
 
 export default defineConfig({
   testDir: '.',
-  testMatch: '*.spec.ts',
+  testMatch: '*.spec.{ts,cts}', // Node.js takes web/src for CommonJS, so a test that imports it is .cts
   outputDir: 'test-results',
   preserveOutput: 'always',
   reporter: 'list',
@@ -12,9 +12,24 @@ export default defineConfig({
   forbidOnly: !!process.env.CI,
   timeout: 120_000,
   expect: { timeout: 30_000 },
+  // A test's tag is its tier. Without one it needs only bin/node and a browser, and is among the cheaper ones.
+  projects: [
+    { name: 'page', grepInvert: /@integration|@long/ },
+    { name: 'integration', grep: /@integration/ },
+    { name: 'long', grep: /@long/ },
+  ],
   use: {
     browserName: 'chromium',
     screenshot: 'only-on-failure',
-    launchOptions: chromium,
+    launchOptions: {
+      ...chromium,
+      args: [
+        ...chromium.args,
+        // One process for a window. Otherwise the page's opener policy starts a second one after about:blank.
+        '--renderer-process-limit=1',
+        '--disable-site-isolation-trials',
+        '--js-flags=--no-opt --no-maglev', // no page lives long enough to gain from the optimising compilers
+      ],
+    },
   },
 });

@@ -48,7 +48,7 @@ async function signedIn(page: Page): Promise<void> {
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
 const signInLink = (page: Page) => page.getByRole('link', { name: 'Sign in', exact: true });
 
-test('a session works at every node, in two tabs, until the user signs out', async ({ context }, info) => {
+test('a session works at every node, in two tabs, until the user signs out', { tag: '@integration' }, async ({ context }, info) => {
   const balancer = new Balancer();
   await once(balancer.server, 'listening');
   const url = `http://localhost:${(balancer.server.address() as AddressInfo).port}${PREFIX}`;
@@ -120,7 +120,7 @@ test('a session works at every node, in two tabs, until the user signs out', asy
 });
 
 // The token must outlast the test, or its renewal would end the session anyway.
-test('an open page says that its user is deactivated', async ({ page }, info) => {
+test('an open page says that its user is deactivated', { tag: '@integration' }, async ({ page }, info) => {
   const balancer = new Balancer();
   await once(balancer.server, 'listening');
   const url = `http://localhost:${(balancer.server.address() as AddressInfo).port}${PREFIX}`;

@@ -16,7 +16,7 @@ let node: Node;
 test.beforeAll(async () => {
   // The annotations say that no module of the Toolkit does anything when it is loaded, which is not so.
   const built = await build({
-    entryPoints: ['toolkit.page.ts'], absWorkingDir: __dirname, bundle: true, ignoreAnnotations: true, write: false, logLevel: 'error',
+    entryPoints: ['toolkit.page.ts'], absWorkingDir: import.meta.dirname, bundle: true, ignoreAnnotations: true, write: false, logLevel: 'error',
   });
   const files: Record<string, { kind: string; body: string }> = {
     '/': { kind: 'text/html', body: '<!doctype html><meta charset="utf-8"><title>Contacts</title><body><script src="page.js"></script>' },
@@ -54,7 +54,7 @@ for (const { state, name = state, become } of [
   { state: 'DoNotDisturb', name: 'Do not disturb', become: prefer('DoNotDisturb') },
   { state: 'Away', become: prefer('Away') },
 ]) {
-  test(`the Graph Toolkit's badge: ${state}`, async ({ page }) => {
+  test(`the Graph Toolkit's badge: ${state}`, { tag: '@integration' }, async ({ page }) => {
     await become();
     await page.goto(`${origin}/?${new URLSearchParams({ node: node.url, as: 'alice', show: bob, state })}`);
     await expect(page.getByText('Bob Baker')).toBeVisible();
@@ -65,7 +65,7 @@ for (const { state, name = state, become } of [
   });
 }
 
-test("the Graph Toolkit's people picker and person card", async ({ page }) => {
+test("the Graph Toolkit's people picker and person card", { tag: '@integration' }, async ({ page }) => {
   expect((await fetch(`${node.url}/dev/company`, { method: 'POST' })).ok).toBe(true);
   await page.goto(`${origin}/?${new URLSearchParams({ node: node.url, as: 'alice' })}`);
   const [input, options] = [page.locator('mgt-people-picker input'), page.getByRole('option')];

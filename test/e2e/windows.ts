@@ -95,7 +95,8 @@ export const test = base.extend<{ open: Open; node: Node }>({
 });
 
 async function openWindow(browser: Browser, options: BrowserContextOptions): Promise<Window> {
-  const context = await browser.newContext({ viewport: { width: 1180, height: 800 }, locale: 'en-GB', ...options });
+  // The service worker is slow to install, so a test that depends on it must allow it.
+  const context = await browser.newContext({ viewport: { width: 1180, height: 800 }, locale: 'en-GB', serviceWorkers: 'block', ...options });
   return new Window(await context.newPage());
 }
 

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Readable, Writable } from 'node:stream';
-import { chromium } from '../chromium';
+import { chromium } from '../programs.mjs';
 
 const TIMEOUT = 90_000; // ms for an answer
 const MIB = 2 ** 20;

@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 
 import { Node } from './node.mjs';
 
-const modules = path.join(import.meta.dirname, '../node_modules');
+const modules = path.join(import.meta.dirname, 'node_modules');
 let node, dir;
 
 before(async () => {

@@ -1,14 +1,14 @@
-// The program under test: the node named by ROLLCALL_NODE on a free port, with a data directory of its own.
-import { execFile, spawn } from 'node:child_process';
+// The program under test: bin/node on a free port, with a data directory of its own.
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { promisify } from 'node:util';
+import { rollcall } from '../programs.mjs';
+import { until } from '../until.mjs';
 
 const START_TIME = 30_000;
-const program = process.env.ROLLCALL_NODE;
 
 export class Node {
   #child;
@@ -23,11 +23,10 @@ export class Node {
 
   /** Flags are those of `node serve`. */
   static async start(...flags) {
-    if (!program) throw new Error('ROLLCALL_NODE names no program: run make acceptance');
     const [port, admin] = await freePorts(2);
     const data = await mkdtemp(path.join(tmpdir(), 'rollcall-graph-'));
     const args = ['--listen', `127.0.0.1:${port}`, '--admin-listen', `127.0.0.1:${admin}`, '--data', path.join(data, 'store'), ...flags];
-    const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawn(rollcall, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const node = new Node(`http://127.0.0.1:${port}`, data, child);
     const failed = once(child, 'exit').then(() => Promise.reject(new Error(`the node ended:\n${node.#output}`)));
     failed.catch(() => {}); // the end that stop asks for
@@ -41,18 +40,16 @@ export class Node {
   }
 
   async #ready() {
-    for (const end = Date.now() + START_TIME; Date.now() < end; ) {
-      const answer = await fetch(`${this.url}/readyz`).catch(() => undefined);
-      if (answer?.ok) return;
-      await new Promise((resolve) => setTimeout(resolve, 25));
-    }
-    throw new Error(`the node is not ready after ${START_TIME} ms:\n${this.#output}`);
+    await until(async () => (await fetch(`${this.url}/readyz`).catch(() => undefined))?.ok, START_TIME).catch(() => {
+      throw new Error(`the node is not ready after ${START_TIME} ms:\n${this.#output}`);
+    });
   }
 
-  /** A token as `node token` prints it; flags are ['--user', 'alice'] or ['--app']. */
-  async token(...flags) {
-    const { stdout } = await promisify(execFile)(program, ['token', '--server', this.url, ...flags]);
-    return stdout.trim();
+  /** A token of development mode. The arguments are those of `node token`: '--user', 'alice' or '--app'. */
+  async token(flag, user) {
+    const answer = await fetch(`${this.url}/dev/token?${new URLSearchParams(flag === '--app' ? { app: 1 } : { user })}`);
+    if (!answer.ok) throw new Error(await answer.text());
+    return (await answer.json()).access_token;
   }
 
   async stop() {

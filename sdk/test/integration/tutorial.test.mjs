@@ -6,15 +6,18 @@ import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promis
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { launch, openPage } from './browser.mjs';
-import { until } from './node.mjs';
+import { isInstalled, PATH, rollcall } from '../../../test/e2e/programs.mjs';
+import { browserTest, launch, openPage } from '../browser.mjs';
+import { leaveOut } from '../leaveout.mjs';
+import { until } from '../node.mjs';
 
-const sdk = new URL('..', import.meta.url).pathname;
+const sdk = path.join(import.meta.dirname, '../..');
+const env = { ...process.env, PATH };
 
 // A step is a code block, or a sentence with a result or an action in bold.
-const STEP = /```(?<language>\w+)\n(?<code>.*?)```|badge shows \*\*(?<badge>.*?)\*\*|choose \*\*(?<choice>.*?)\*\*|title is now \*\*(?<title>.*?)\*\*/gs;
+const STEP =
+  /```(?<language>\w+)\n(?<code>.*?)```|badge shows \*\*(?<badge>.*?)\*\*|choose \*\*(?<choice>.*?)\*\*|title is now \*\*(?<title>.*?)\*\*/gs;
 
 // The program and the SDK are built already. So `go build` only installs a script that runs the program on the test's ports.
 const BUILT = `npm() { :; }
@@ -25,7 +28,7 @@ case $1 in
   explain) set -- "$@" --admin http://127.0.0.1:${admin} ;;
   *) set -- "$@" --server http://127.0.0.1:${node} ;;
 esac
-exec "${path.resolve(process.env.ROLLCALL_NODE)}" "$@"`;
+exec "${rollcall}" "$@"`;
 
 async function freePorts(count) {
   const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
@@ -37,13 +40,26 @@ async function freePorts(count) {
 
 // Reports whether the output has every line of the sample, in which "..." stands for any text.
 function contains(output, sample) {
-  const pattern = (line) => new RegExp(line.split('...').map((part) => part.replace(/[^\w ]/g, '\\$&')).join('.*'));
-  return sample.trim().split('\n').every((line) => pattern(line).test(output));
+  const pattern = (line) =>
+    new RegExp(
+      line
+        .split('...')
+        .map((part) => part.replace(/[^\w ]/g, '\\$&'))
+        .join('.*'),
+    );
+  return sample
+    .trim()
+    .split('\n')
+    .every((line) => pattern(line).test(output));
 }
 
-test('the tutorial works as it is written', async (t) => {
+browserTest('the tutorial works as it is written', async (t) => {
+  const missing = ['curl', 'python3'].find((name) => !isInstalled(name));
+  if (missing) return leaveOut(t, `${missing} is missing`);
   const [node, admin, site] = await freePorts(3);
-  const text = (await readFile(path.join(sdk, '../docs/tutorial.md'), 'utf8')).replace(/\b(8080|3000)\b/g, (port) => (port === '8080' ? node : site));
+  const text = (await readFile(path.join(sdk, '../docs/tutorial.md'), 'utf8')).replace(/\b(8080|3000)\b/g, (port) =>
+    port === '8080' ? node : site,
+  );
   const [build, ...steps] = [...text.matchAll(STEP)].map((match) => match.groups);
   const folder = await mkdtemp(path.join(tmpdir(), 'rollcall-tutorial-'));
   const [clone, cwd, index] = ['clone', 'badge', 'badge/site/index.html'].map((name) => path.join(folder, name));
@@ -54,7 +70,8 @@ test('the tutorial works as it is written', async (t) => {
     await Promise.all(servers.map((server) => server.kill() && once(server, 'exit')));
     await rm(folder, { recursive: true, force: true });
   });
-  const shell = async (code, where = cwd) => (await promisify(execFile)('bash', ['-euc', code], { cwd: where })).stdout;
+  const shell = async (code, where = cwd) =>
+    (await promisify(execFile)('bash', ['-euc', code], { cwd: where, env })).stdout;
 
   await mkdir(clone);
   await symlink(sdk, path.join(clone, 'sdk'));
@@ -65,7 +82,7 @@ test('the tutorial works as it is written', async (t) => {
   let output = '';
   let variables = '';
   const start = async (code, url) => {
-    const server = spawn('bash', ['-c', `exec ${code}`], { cwd });
+    const server = spawn('bash', ['-c', `exec ${code}`], { cwd, env });
     servers.push(server);
     for (const stream of [server.stdout, server.stderr]) stream.on('data', (more) => (output += more));
     await until(async () => (await fetch(url).catch(() => undefined))?.ok);
@@ -80,11 +97,16 @@ test('the tutorial works as it is written', async (t) => {
       output = await shell(variables + code);
       variables += code.match(/^\w+=.*\n/gm)?.join('') ?? '';
     } else if (language === 'text') {
-      await until(() => contains(output, code), 5000).catch(() => assert.fail(`the page promises\n${code}but the output is\n${output}`));
+      await until(() => contains(output, code), 5000).catch(() =>
+        assert.fail(`the page promises\n${code}but the output is\n${output}`),
+      );
     } else if (language === 'html') {
       await writeFile(index, code);
     } else if (language === 'js') {
-      await writeFile(index, (await readFile(index, 'utf8')).replace('use(client);', (line) => `${line}\n${code}`));
+      await writeFile(
+        index,
+        (await readFile(index, 'utf8')).replace('use(client);', (line) => `${line}\n${code}`),
+      );
       await page.route('**/*', (route) => route.continue()); // turns off the cache, since the file may keep its second of modification
       await page.reload();
     } else if (badge) {

@@ -5,21 +5,26 @@ import { once } from 'node:events';
 import { cp, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import path from 'node:path';
-import { test } from 'node:test';
 import { promisify } from 'node:util';
-import { Api } from '../dist/index.js';
-import { launch, openPage } from './browser.mjs';
-import { Node, until } from './node.mjs';
+import { Api } from '../../dist/index.js';
+import { browserTest, launch, openPage } from '../browser.mjs';
+import { Node, until } from '../node.mjs';
 
-const home = new URL('..', import.meta.url).pathname;
+const home = path.join(import.meta.dirname, '../..');
 const cwd = path.join(home, '../examples/next');
+// Next.js creates a folder for its settings even without telemetry.
+const settings = path.join(cwd, 'node_modules/.cache');
+const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', HOME: settings, XDG_CONFIG_HOME: settings };
 
 // npm has installed a copy of the SDK, which is older than this build.
 async function build() {
   const installed = path.join(cwd, 'node_modules/@rollcall/sdk');
   await rm(installed, { recursive: true, force: true });
-  for (const name of ['package.json', 'dist']) await cp(path.join(home, name), path.join(installed, name), { recursive: true });
-  await promisify(execFile)('npm', ['run', 'build'], { cwd }).catch(({ stdout, stderr }) => assert.fail(stdout + stderr));
+  for (const name of ['package.json', 'dist'])
+    await cp(path.join(home, name), path.join(installed, name), { recursive: true });
+  await promisify(execFile)('npm', ['run', '--no-update-notifier', 'build'], { cwd, env }).catch(({ stdout, stderr }) =>
+    assert.fail(stdout + stderr),
+  );
 }
 
 async function freePort() {
@@ -30,15 +35,18 @@ async function freePort() {
   return port;
 }
 
-test('the Next.js app renders its names on the server, and presence follows in the browser', async (t) => {
+browserTest('the Next.js app renders its names on the server, and presence follows in the browser', async (t) => {
   await build();
   const port = await freePort();
   const origin = `http://127.0.0.1:${port}`;
   const node = await Node.start('--origin', origin);
   t.after(() => node.stop());
-  const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', ROLLCALL_SERVER: node.url };
   const args = ['node_modules/next/dist/bin/next', 'start', '--hostname', '127.0.0.1', '--port', port];
-  const next = spawn(process.execPath, args, { cwd, env, stdio: ['ignore', 'ignore', 'inherit'] });
+  const next = spawn(process.execPath, args, {
+    cwd,
+    env: { ...env, ROLLCALL_SERVER: node.url },
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
   t.after(() => next.kill('SIGKILL'));
   const browser = await launch();
   t.after(() => browser.close());
