@@ -125,6 +125,7 @@ func init() {
 // TestEverythingIsSent: each route, field, frame and source that the gateway's
 // source has is in the plans. A new one needs a value in this package.
 func TestEverythingIsSent(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	s, err := surface.Read("../../../")
 	if err != nil {
