@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -46,7 +46,7 @@ func startControlPlane(t *testing.T) *controlPlane {
 		"--token-auth-file=tokens", "--service-account-issuer=test", "--service-account-key-file=accounts.key",
 		"--service-account-signing-key-file=accounts.key", "--feature-gates=PodTopologyLabelsAdmission=true",
 		"--disable-admission-plugins=TaintNodesByCondition")
-	await(t, "200 OK", func() string { status, _ := k.try("GET", "/readyz", ""); return status })
+	testkit.AwaitText(t, func() string { status, _ := k.try("GET", "/readyz", ""); return status }, "200 OK")
 	shared := []string{"--kubeconfig=config", "--leader-elect=false", "--secure-port=0"}
 	k.start("kube-controller-manager", append(shared, "--controllers=statefulset,serviceaccount,persistentvolume-binder")...)
 	k.start("kube-scheduler", shared...)
@@ -136,7 +136,7 @@ extraVolumeMounts: [{name: ldap, mountPath: /etc/rollcall/ldap, readOnly: true}]
 `
 
 func TestChartOnAPIServer(t *testing.T) {
-	beginAsRoot(t)
+	beginAsRoot(t, "openssl", "etcd", "kube-apiserver")
 	k := startControlPlane(t)
 	k.call("POST", "/api/v1/namespaces", `{"metadata": {"name": "company", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`)
 	for i, zone := range []string{"a", "a", "a", "b", "c"} {
@@ -145,7 +145,7 @@ func TestChartOnAPIServer(t *testing.T) {
 	write(t, k.dir+"/values.yaml", companyValues)
 	helm := []string{"helm", "--kubeconfig", k.dir + "/config", "upgrade", "--install", "rollcall", built(t, ".tgz"), "--set", required, "-f", k.dir + "/values.yaml"}
 	run(t, helm...)
-	await(t, "[runs in a, runs in b, runs in c]", k.kubelet)
+	testkit.AwaitText(t, k.kubelet, "[runs in a, runs in b, runs in c]")
 
 	pod := k.call("GET", podsPath+"/rollcall-0", "")
 	node := pod.at("spec.containers").named("rollcall")
@@ -164,8 +164,8 @@ func TestChartOnAPIServer(t *testing.T) {
 	const set = "/apis/apps/v1/namespaces/company/statefulsets/rollcall"
 	revision := k.call("GET", set, "").text("status.updateRevision")
 	run(t, append(helm, "--set", "replicas=2")...)
-	await(t, "observedGeneration:2", func() string { return k.call("GET", set, "").text("status") })
-	await(t, "[rollcall-2 ends, runs in ", k.kubelet)
+	testkit.AwaitText(t, func() string { return k.call("GET", set, "").text("status") }, "observedGeneration:2")
+	testkit.AwaitText(t, k.kubelet, "[rollcall-2 ends, runs in ")
 	if now := k.call("GET", set, "").text("status.updateRevision"); now != revision {
 		t.Errorf("scaling has started a rolling update from %s to %s", revision, now)
 	}

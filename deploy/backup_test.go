@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -72,6 +72,6 @@ func TestChartBacksUpAndRestores(t *testing.T) {
 	testkit.Must(t, os.RemoveAll(r.volume(1)+"/data"))
 	r.start(0, 1)
 	r.awaitCluster()
-	await(t, "before the backup", r.pods[1].readAlice)
-	await(t, "leaked", func() string { return r.pods[1].exec("rollcall", "revoke", "--list") })
+	testkit.AwaitText(t, r.pods[1].readAlice, "before the backup")
+	testkit.AwaitText(t, func() string { return r.pods[1].exec("rollcall", "revoke", "--list") }, "leaked")
 }

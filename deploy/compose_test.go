@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -13,12 +13,12 @@ import (
 )
 
 func TestComposeNamesWhatIsMissing(t *testing.T) {
-	begin(t)
+	begin(t, "docker-compose")
 	fails(t, "OpenID Connect issuer", "env", "IMAGE=rollcall", "ROLLCALL_ISSUER=", "ROLLCALL_AUDIENCE=a", "docker-compose", "config")
 }
 
 func TestComposeMakesACluster(t *testing.T) {
-	beginAsRoot(t)
+	beginAsRoot(t, "docker-compose")
 	n, volumes := newNetwork(t), t.TempDir()
 	services := parse(t, run(t, "env", "IMAGE=rollcall", "ROLLCALL_ISSUER="+n.issuer, "ROLLCALL_AUDIENCE="+audience, "docker-compose", "config")).at("services")
 	create := func(service doc) *container {
@@ -55,14 +55,14 @@ func TestComposeMakesACluster(t *testing.T) {
 		}
 		port := services.at(name + ".ports").list()[0]
 		has(t, services.text(name+".command"), "--public-url=http://localhost:"+port.text("published"))
-		await(t, "200 OK", func() string { return c.call(port.text("target")+"/livez", "", "") })
+		testkit.AwaitText(t, func() string { return c.call(port.text("target")+"/livez", "", "") }, "200 OK")
 	}
 	for name, c := range nodes {
-		await(t, "succeeded", func() string { return c.exec(services.texts(name + ".healthcheck.test")[1:]...) })
-		await(t, `"durability":3`, func() string { return c.exec("rollcall", "members", "--json") })
+		testkit.AwaitText(t, func() string { return c.exec(services.texts(name + ".healthcheck.test")[1:]...) }, "succeeded")
+		testkit.AwaitText(t, func() string { return c.exec("rollcall", "members", "--json") }, `"durability":3`)
 	}
 	nodes["n1"].publishes("composed", "200 OK")
 	testkit.Must(t, nodes["n1"].process.Signal(syscall.SIGTERM))
 	nodes["n1"].awaitEnd()
-	await(t, "composed", nodes["n3"].readAlice)
+	testkit.AwaitText(t, nodes["n3"].readAlice, "composed")
 }

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -207,11 +207,11 @@ func (c *container) call(portAndPath, token, body string) string {
 func (c *container) publishes(note, answer string) {
 	c.t.Helper()
 	pause := time.Duration(0)
-	await(c.t, answer, func() string {
-		time.Sleep(pause)
+	testkit.AwaitText(c.t, func() string {
+		time.Sleep(pause) // stays below the rate of publishes
 		pause = time.Second
 		return c.call("8080/v1/publish", c.token(alice), fmt.Sprintf(`{"source":"note","note":%q}`, note))
-	})
+	}, answer)
 }
 
 func (c *container) readAlice() string {
@@ -238,7 +238,7 @@ func TestImageRunsInAnEmptyRoot(t *testing.T) {
 	c.start()
 	run(t, c.command("rollcall", "ready", "--wait", maxWait.String())...)
 	c.publishes("alone", "200 OK")
-	await(t, "alone", c.readAlice)
+	testkit.AwaitText(t, c.readAlice, "alone")
 	testkit.Must(t, c.process.Signal(syscall.SIGTERM))
 	c.awaitEnd()
 }

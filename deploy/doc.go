@@ -1,4 +1,4 @@
-// Package deploy has no code. Its folders hold the files that install Rollcall. Its tests, run by make deploy-test, use
+// Package deploy has no code. Its folders hold the files that install Rollcall. Its tests, part of make check, use
 // the packages that tools/packages builds from them.
 //
 // The tests need neither a container engine nor Kubernetes. They read the rendered chart and the compose file, and

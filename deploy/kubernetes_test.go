@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -35,7 +35,7 @@ func TestPodsOutliveFaults(t *testing.T) {
 	r.issuerAway.Store(true)
 	r.start(0, 1, 2)
 	r.awaitCluster()
-	await(t, "before the outage", r.pods[2].readAlice)
+	testkit.AwaitText(t, r.pods[2].readAlice, "before the outage")
 }
 
 func (r *release) startWithoutIssuer() {
@@ -43,8 +43,8 @@ func (r *release) startWithoutIssuer() {
 	r.issuerAway.Store(true)
 	r.start(0, 1, 2)
 	for _, c := range r.pods {
-		await(r.t, "200 OK", r.probe(c, "startup"))
-		await(r.t, "issuer", r.probe(c, "readiness"))
+		testkit.AwaitText(r.t, r.probe(c, "startup"), "200 OK")
+		testkit.AwaitText(r.t, r.probe(c, "readiness"), "issuer")
 		has(r.t, r.probe(c, "liveness")(), "200 OK")
 	}
 	r.issuerAway.Store(false)
@@ -73,7 +73,7 @@ func (r *release) crowd() {
 		}
 	}
 	has(r.t, r.probe(c, "liveness")(), "200 OK")
-	await(r.t, "200 OK", r.probe(c, "readiness"))
+	testkit.AwaitText(r.t, r.probe(c, "readiness"), "200 OK")
 }
 
 func (r *release) fillDisks() {
@@ -93,8 +93,8 @@ func (r *release) fillDisks() {
 	r.t.Log("all disks are full")
 	resize("700m", "0", 1, 2)
 	for _, c := range r.pods {
-		await(r.t, "200 OK", r.probe(c, "readiness"))
-		await(r.t, "passed on", c.readAlice)
+		testkit.AwaitText(r.t, r.probe(c, "readiness"), "200 OK")
+		testkit.AwaitText(r.t, c.readAlice, "passed on")
 	}
 	r.pods[0].publishes("refused", "507 Insufficient Storage")
 	resize("2g", "1", 0, 1, 2)
@@ -109,11 +109,11 @@ func (c *container) watchAlice(note string) {
 	})
 	testkit.Must(c.t, err)
 	defer func() { _ = watcher.Close() }()
-	await(c.t, "<nil>", func() string { return fmt.Sprint(watcher.Watch(ctx, alice)) })
-	await(c.t, note, func() string {
+	testkit.AwaitText(c.t, func() string { return fmt.Sprint(watcher.Watch(ctx, alice)) }, "<nil>")
+	testkit.AwaitText(c.t, func() string {
 		p, _ := watcher.Presence(alice)
 		return fmt.Sprint(p.Note)
-	})
+	}, note)
 }
 
 // A Service goes on sending clients to a pod for a while after SIGTERM.
@@ -131,21 +131,19 @@ func TestPodsAreUpdatedWithoutFailedRequests(t *testing.T) {
 		testkit.Must(t, old.process.Signal(syscall.SIGTERM))
 		// An answer that a slow machine has held up beyond the delay proves nothing.
 		inTime := func() bool { return time.Since(told) < delay }
-		for !strings.Contains(r.probe(old, "readiness")(), "draining") && inTime() {
-			time.Sleep(50 * time.Millisecond)
-		}
+		testkit.Eventually(t, "the pod drains", func() bool { return strings.Contains(r.probe(old, "readiness")(), "draining") || !inTime() })
 		for inTime() {
 			if answer, err := old.readAlice(), old.connect(told.Add(delay)); inTime() {
 				has(t, answer, "200 OK", "close=true", note)
 				testkit.Must(t, err)
 				checked++
 			}
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) // spreads the requests over the delay
 		}
 		old.awaitEnd()
 		r.start(i)
 		r.awaitCluster()
-		await(t, note, r.pods[i].readAlice)
+		testkit.AwaitText(t, r.pods[i].readAlice, note)
 	}
 	if checked == 0 {
 		testkit.LeaveOut(t, "no pod answered within the delay of %s", delay)
@@ -171,9 +169,9 @@ func TestPodsThatCannotMeetAreNotReady(t *testing.T) {
 	r := install(t, "replicas=3")
 	first := r.create(0)
 	first.start(r.node.texts("args")...)
-	await(t, "publishNotReadyAddresses", r.probe(first, "readiness"))
+	testkit.AwaitText(t, r.probe(first, "readiness"), "publishNotReadyAddresses")
 	r.resolve()
-	await(t, "podManagementPolicy", r.probe(first, "readiness"))
+	testkit.AwaitText(t, r.probe(first, "readiness"), "podManagementPolicy")
 	fails(t, "not ready: gossip: this node sees 1 members", first.command("rollcall", "ready")...)
 	has(t, r.probe(first, "liveness")(), "200 OK")
 }
@@ -186,20 +184,20 @@ func TestPodThatIsCutOffLeavesTheService(t *testing.T) {
 	r.awaitCluster()
 	lone := r.pods[0]
 	run(t, "nsenter", "--net="+lone.netns, "nft", "insert rule ip pod in ip saddr != "+r.subnet+"1 drop")
-	await(t, "expects 2", r.probe(lone, "readiness"))
+	testkit.AwaitText(t, r.probe(lone, "readiness"), "expects 2")
 	has(t, r.probe(lone, "liveness")(), "200 OK")
-	await(t, "200 OK", r.probe(r.pods[1], "readiness"))
+	testkit.AwaitText(t, r.probe(r.pods[1], "readiness"), "200 OK")
 	r.pods[1].publishes("meanwhile", "200 OK")
 	r.admit(lone)
 	r.awaitCluster()
-	await(t, "meanwhile", lone.readAlice)
+	testkit.AwaitText(t, lone.readAlice, "meanwhile")
 
 	t.Log("after scaling down to two, one pod stays ready while the other is away")
 	write(t, r.dir+"/configMap/rollcall/expect", render(t, "replicas=2")["ConfigMap/rollcall"].text("data.expect"))
 	r.pods[1].kill()
 	r.pods[2].kill()
 	r.metric(lone, "rollcall_gossip_members 1")
-	await(t, "200 OK", r.probe(lone, "readiness"))
+	testkit.AwaitText(t, r.probe(lone, "readiness"), "200 OK")
 }
 
 func TestOnePodWithTLS(t *testing.T) {

@@ -1,19 +1,20 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"go.yaml.in/yaml/v3"
 
@@ -21,21 +22,28 @@ import (
 )
 
 var (
-	packages = flag.String("deploy.packages", "", "directory that tools/packages has filled")
+	packages = flag.String("deploy.packages", "", "directory that make packages has filled; by default the tests build packages")
 	isolated = flag.Bool("deploy.isolated", false, "set by the tests: the process has a network and mounts of its own")
 )
 
-const maxWait = 2 * time.Minute
+const maxWait = testkit.MaxWait
 
-// TestMain starts the tests again in namespaces, so that no address, port or mount
+// builders are the programs that tools/packages needs.
+var builders = []string{"dpkg-deb", "rpmbuild", "helm"}
+
+// TestMain builds the packages and starts the tests again in namespaces, so that no address, port or mount
 // of theirs is the machine's.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	if *packages == "" || *isolated {
+	if *isolated {
 		os.Exit(m.Run())
 	}
+	if err := prepare(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 	runtime.LockOSThread() // Pdeathsig goes by the thread
-	again := exec.Command(os.Args[0], append(os.Args[1:], "-deploy.isolated")...)
+	again := exec.Command(os.Args[0], append(os.Args[1:], "-deploy.isolated", "-deploy.packages="+*packages)...)
 	again.Stdout, again.Stderr = os.Stdout, os.Stderr
 	again.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if err := again.Start(); err != nil {
@@ -47,17 +55,35 @@ func TestMain(m *testing.M) {
 	}
 }
 
-func begin(t *testing.T) {
+// prepare puts bin/tools on PATH for the tests' shell scripts, and builds the packages unless some are given.
+func prepare() error {
+	bin, err := filepath.Abs("../bin")
+	if err = errors.Join(err, os.Setenv("PATH", bin+"/tools:"+os.Getenv("PATH"))); err != nil || *packages != "" {
+		return err
+	}
+	for _, program := range builders {
+		if _, err := exec.LookPath(program); err != nil {
+			return nil // begin leaves the tests out
+		}
+	}
+	*packages = bin + "/packages"
+	build := exec.Command("../tools/packages", "--quick", *packages)
+	build.Stderr = os.Stderr
+	return build.Run()
+}
+
+// begin leaves the test out unless the machine has the programs, and those that build the packages.
+func begin(t *testing.T, programs ...string) {
 	t.Helper()
-	if *packages == "" {
-		t.Skip("needs packages: make deploy-test") //nolint:forbidigo // CI runs it in make deploy-test
+	for _, program := range slices.Concat(builders, programs) {
+		testkit.Program(t, program)
 	}
 	t.Parallel()
 }
 
-func beginAsRoot(t *testing.T) {
+func beginAsRoot(t *testing.T, programs ...string) {
 	t.Helper()
-	begin(t)
+	begin(t, append(programs, "ip", "nft", "umoci")...)
 	if !*isolated {
 		testkit.LeaveOut(t, "needs root, for network and mount namespaces")
 	}
@@ -108,18 +134,6 @@ func has(t *testing.T, text string, parts ...string) {
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
 			t.Errorf("%q is not in:\n%s", part, text)
-		}
-	}
-}
-
-// await waits until look returns a text with want in it.
-func await(t *testing.T, want string, look func() string) {
-	t.Helper()
-	for until := time.Now().Add(maxWait); ; time.Sleep(250 * time.Millisecond) {
-		if got := look(); strings.Contains(got, want) {
-			return
-		} else if time.Now().After(until) {
-			t.Fatalf("waited for %q, and still see %q", want, got)
 		}
 	}
 }

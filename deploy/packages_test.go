@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -16,14 +16,14 @@ func TestChecksums(t *testing.T) {
 }
 
 func TestArchive(t *testing.T) {
-	begin(t)
+	begin(t, "groff", "ip")
 	prefix := t.TempDir()
 	run(t, "tar", "-C", prefix, "--strip-components=1", "-xf", built(t, "linux_"+runtime.GOARCH+".tar.gz"))
 	program := prefix + "/bin/rollcall"
 	has(t, run(t, program, "--version"), version(t))
 	has(t, run(t, program, "--help"), "Usage: rollcall", "loadtest")
 	has(t, run(t, program, "loadtest", "--help"), "Usage: rollcall loadtest", "smoke")
-	page := shell(t, `LC_ALL=C MANWIDTH=120 man --warnings -M $1/share/man rollcall 2>&1`, prefix)
+	page := shell(t, `gzip -dc $1/share/man/man1/rollcall.1.gz | groff -man -wmac -Tascii -P-cbou -rLL=120n 2>&1`, prefix)
 	has(t, page, "--drain-delay", "--no-fsync", "rollcall loadtest run", version(t))
 	if strings.Contains(page, "troff:") {
 		t.Error("the man page has mistakes:\n", page)
@@ -60,7 +60,7 @@ func TestPackagesAreInstalledUpgradedAndRemoved(t *testing.T) {
 		},
 	} {
 		t.Run(kind, func(t *testing.T) {
-			beginAsRoot(t)
+			beginAsRoot(t, "rpm", "systemd-analyze")
 			root := system(t)
 			shell(t, tt.install, root, built(t, tt.file))
 			has(t, run(t, "chroot", root, "stat", "-c", "%U %a", "/var/lib/rollcall"), "rollcall 700")
@@ -110,7 +110,7 @@ func TestInstallFromGit(t *testing.T) {
 	const user = `export GOCACHE=$(go env GOCACHE) GOMODCACHE=$(go env GOMODCACHE) PATH=$(go env GOROOT)/bin:$PATH
 		export HOME=$1 GIT_ALLOW_PROTOCOL=file:https GOSUMDB=off GOPROXY=file://$GOMODCACHE/cache/download; unset MAKEFLAGS; go telemetry off; cd
 		`
-	has(t, shell(t, user+blocks[0][1]+".local/bin/rollcall loadtest list", dir), "smoke")
+	has(t, shell(t, user+"export GOFLAGS=\"${GOFLAGS:-} '-gcflags=rollcall/...=-N -l -dwarf=false'\"\n"+blocks[0][1]+".local/bin/rollcall loadtest list", dir), "smoke")
 	has(t, run(t, dir+"/.local/bin/rollcall", "--version"), version(t))
 
 	write(t, dir+"/app/main.go", `package main

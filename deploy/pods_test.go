@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -119,7 +119,7 @@ func (r *release) start(pods ...int) {
 	for _, i := range pods {
 		r.pods[i].start(r.node.texts("args")...)
 		if r.set.text("podManagementPolicy") != "Parallel" {
-			await(r.t, "200 OK", r.probe(r.pods[i], "readiness"))
+			testkit.AwaitText(r.t, r.probe(r.pods[i], "readiness"), "200 OK")
 		}
 	}
 }
@@ -132,14 +132,14 @@ func (r *release) probe(c *container, kind string) func() string {
 
 func (r *release) metric(c *container, line string) {
 	r.t.Helper()
-	await(r.t, "\n"+line+"\n", func() string { return c.call("8081/metrics", "", "") })
+	testkit.AwaitText(r.t, func() string { return c.call("8081/metrics", "", "") }, "\n"+line+"\n")
 }
 
 // awaitCluster waits until the pods are ready and one cluster.
 func (r *release) awaitCluster() {
 	r.t.Helper()
 	for _, c := range r.pods {
-		await(r.t, "200 OK", r.probe(c, "readiness"))
+		testkit.AwaitText(r.t, r.probe(c, "readiness"), "200 OK")
 		r.metric(c, fmt.Sprint("rollcall_copies_durability ", len(r.pods)))
 	}
 }

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -51,7 +51,7 @@ func TestEveryLinkedModuleHasItsLicence(t *testing.T) {
 }
 
 func TestDebHasNoLintianError(t *testing.T) {
-	begin(t)
+	begin(t, "lintian")
 	shell(t, `lintian --allow-root --fail-on error "$1" >&2`, built(t, runtime.GOARCH+".deb"))
 }
 

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build integration && linux
 
 package deploy_test
 
@@ -71,7 +71,7 @@ func TestChartChangesNoSetting(t *testing.T) {
 }
 
 func TestComposeChangesNoSetting(t *testing.T) {
-	begin(t)
+	begin(t, "docker-compose")
 	through := func(file string) (settings.Settings, error) {
 		path := t.TempDir() + "/env"
 		write(t, path, "IMAGE=rollcall\nROLLCALL_ISSUER=https://login.example.com\nROLLCALL_AUDIENCE=a\n"+file)

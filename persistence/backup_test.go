@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -235,6 +236,7 @@ func TestBackupFailsWithoutFailingTheStore(t *testing.T) {
 }
 
 func TestLargeUserIsBackedUpInSeveralRecords(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	s := openStore(t, testConfig(t))
@@ -268,7 +270,7 @@ func TestLargeUserIsBackedUpInSeveralRecords(t *testing.T) {
 	}
 	cfg := testConfig(t)
 	cfg.Dir = dir
-	if diff := cmp.Diff(copyIn(t, s, u), copyIn(t, openStore(t, cfg), u)); diff != "" {
-		t.Errorf("(-backed up +restored):\n%s", diff)
+	if want, got := copyIn(t, s, u), copyIn(t, openStore(t, cfg), u); !reflect.DeepEqual(want, got) { // cmp alone takes a second
+		t.Errorf("(-backed up +restored):\n%s", cmp.Diff(want, got))
 	}
 }

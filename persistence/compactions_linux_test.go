@@ -52,6 +52,7 @@ var compactionCases = map[string]compactionCase{
 // Badger alone would delete the inputs of a compaction that failed to write a table. Each case runs in a child
 // process, because a failing system call and a missing log line affect every store of a process.
 func TestTwoCompactionsLoseNoUser(t *testing.T) {
+	testkit.Slow(t)
 	if dir := os.Getenv(compactDirEnv); dir != "" {
 		runCompactions(t, dir, compactionCases[os.Getenv(compactCaseEnv)])
 		os.Exit(0) // a failed Badger may still have goroutines

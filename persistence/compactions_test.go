@@ -47,6 +47,7 @@ func wantRefusedCommit(t *testing.T, s *Store) {
 
 // Without its log line nothing could stop Flatten from filling the disk.
 func TestFlattenWithoutItsLogLineFailsTheStore(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.NoSync = true
@@ -70,6 +71,7 @@ func TestFlattenWithoutItsLogLineFailsTheStore(t *testing.T) {
 
 // The write-ahead log is the only durable copy of its commits until the directory entry of its table is synced.
 func TestLogStaysUntilTheNameOfItsTableIsSynced(t *testing.T) {
+	testkit.Slow(t)
 	var failing atomic.Bool // and so no parallel test: the error would reach stores with a table of the same id
 	cfg := testConfig(t)
 	cfg.Fatal = func(error) {}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -148,6 +149,7 @@ func crashRound(t *testing.T, dir string, c crash) {
 }
 
 func TestAcknowledgedCommitsSurviveSIGKILL(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	acked := map[crashKey][]presence.Version{}
@@ -285,6 +287,7 @@ func cycleRound(t *testing.T, dir string, round int, life time.Duration) (newest
 }
 
 func TestStoreReopensAfterAKillDuringOpenOrClose(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	var newest presence.Version

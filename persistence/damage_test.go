@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -86,9 +87,14 @@ func contents(t *testing.T, dir string) map[string]string {
 			sums[name] = ""
 			return err
 		}
-		b, err := os.ReadFile(path)
-		sums[name] = fmt.Sprintf("%d %x", len(b), crc32.Checksum(b, kv.Castagnoli))
-		return err
+		file, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		sum := crc32.New(kv.Castagnoli)
+		size, err := io.Copy(sum, file)
+		sums[name] = fmt.Sprintf("%d %x", size, sum.Sum32())
+		return errors.Join(err, file.Close())
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -168,6 +174,7 @@ func cut(share float64) func([]byte) []byte {
 }
 
 func TestDamagedDirectoryIsRefusedAndStaysAsItIs(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	image := crashedImage(t)
@@ -283,6 +290,7 @@ func lastTransaction(offset int) func([]byte) []byte {
 }
 
 func TestAnyFlippedBitInTheIdentityIsDetected(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := copyDir(t, crashedImage(t))
 	name := filepath.Join(dir, datadir.IdentityFile)
@@ -303,6 +311,7 @@ func TestAnyFlippedBitInTheIdentityIsDetected(t *testing.T) {
 
 // A directory left by a crash must open and hold every acknowledged commit.
 func TestCrashedDirectoryOpens(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	image := crashedImage(t)
 	last := user(contoso, imageFlushed+imageLogged-1)

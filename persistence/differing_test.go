@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/users"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -46,6 +47,7 @@ func pull(t testing.TB, to, from *Store, shard uint16, maxBytes int) (pages, cop
 // Two stores that know different things are equal after each has pulled from
 // the other, and then there is nothing more to pull.
 func TestPullingMakesStoresEqual(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for seed := range uint64(4) {
 		r := rand.New(rand.NewPCG(seed, 3))

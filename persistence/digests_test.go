@@ -11,6 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/users"
@@ -70,6 +71,7 @@ func wantRoots(t testing.TB, s *Store) {
 
 // The digests must match the data after any operation, also during the first scan and after a restart.
 func TestDigestsMatchTheStoredData(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	var clock testClock
 	clock.set(noon)
@@ -122,6 +124,7 @@ func randomStep(t testing.TB, s *Store, r *rand.Rand) {
 
 // Commits change the shard both before and after the scan's position, while it is scanned in pieces.
 func TestShardIsReadWhileItChanges(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.NoSync = true

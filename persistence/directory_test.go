@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
@@ -67,6 +68,7 @@ func TestUnusablePathIsRefused(t *testing.T) {
 }
 
 func TestDirectoryInUseIsRefused(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t)
 	s := openStore(t, cfg)

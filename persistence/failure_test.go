@@ -2,7 +2,6 @@ package persistence
 
 import (
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -103,6 +102,7 @@ func limitFiles(t *testing.T, more uint64) (raise func()) {
 
 // If Open runs out of file descriptors at any step, it must not report the store as damaged.
 func TestFileLimitIsNotReportedAsDamage(t *testing.T) {
+	testkit.Slow(t)
 	dir := copyDir(t, crashedImage(t))
 	before := contents(t, dir)
 	for more := uint64(2); ; more++ {
@@ -121,47 +121,4 @@ func TestFileLimitIsNotReportedAsDamage(t *testing.T) {
 			t.Fatalf("with %d files the directory was changed", more)
 		}
 	}
-}
-
-// After root has used a node's directory, the node must still be able to open all files.
-func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
-	t.Parallel()
-	if os.Getuid() != 0 {
-		testkit.LeaveOut(t, "only root can give files away")
-	}
-	const nobody = 65534
-	cfg := testConfig(t)
-	if err := os.Chown(cfg.Dir, nobody, nobody); err != nil {
-		t.Fatal(err)
-	}
-	s := openStore(t, cfg)
-	wantOwner := func(when, dir string) {
-		t.Helper()
-		err := filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
-			if err != nil {
-				return err
-			}
-			info, err := os.Lstat(name)
-			if err == nil && info.Sys().(*syscall.Stat_t).Uid != nobody {
-				t.Errorf("%s: %s is root's", when, name)
-			}
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	wantOwner("open", cfg.Dir)
-	commit(t, s, commitOf(user(contoso, 1), 1, presence.Busy))
-	backup := file(t, backedUp(t, s, BackupHead{Part: 1, Of: 1}))
-	closeStore(t, s)
-	wantOwner("closed", cfg.Dir)
-	empty := t.TempDir()
-	if err := os.Chown(empty, nobody, nobody); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Restore(t.Context(), RestoreConfig{Dir: empty, Files: []string{backup}, Store: Config{Ballast: -1}}); err != nil {
-		t.Fatal(err)
-	}
-	wantOwner("restored", empty)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/limit"
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/kv"
@@ -231,6 +232,7 @@ func (x *indexed) endsOf(shard uint16) string {
 }
 
 func TestIndexMatchesTheLogs(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	first, last := uint64(0), max(*seeds, 4)-1 // one for each way to pack
 	if *feedSeed != 0 {

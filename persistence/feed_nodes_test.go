@@ -330,6 +330,7 @@ func (w *nodes) settle() {
 }
 
 func TestReadersOfSeveralNodesMissNothing(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	first, last := uint64(1), *seeds
 	if *feedSeed != 0 {

@@ -3,7 +3,6 @@ package persistence
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -143,54 +142,9 @@ func TestOpenRefusesADiskThatIsTooFull(t *testing.T) {
 	}
 }
 
-// On a real small file system: it is filled by somebody else while the store
-// writes. The process must live, and take commits again afterwards.
-func TestFullFileSystemDoesNotKillTheProcess(t *testing.T) {
-	t.Parallel()
-	if os.Getuid() != 0 {
-		testkit.LeaveOut(t, "mounting needs root")
-	}
-	mount := t.TempDir()
-	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size=900m", "rollcall-test", mount).CombinedOutput(); err != nil {
-		testkit.LeaveOut(t, "cannot mount a tmpfs here: %s", out)
-	}
-	t.Cleanup(func() {
-		if out, err := exec.Command("umount", mount).CombinedOutput(); err != nil {
-			t.Errorf("umount: %s", out)
-		}
-	})
-	cfg := testConfig(t)
-	cfg.Dir = filepath.Join(mount, "data")
-	cfg.Ballast = 64 << 20
-	cfg.faults.every = 5 * time.Millisecond
-	s := openStore(t, cfg)
-	defer closeStore(t, s) // before the umount
-	filler := filepath.Join(mount, "filler")
-	if err := datadir.Allocate(filler, 330<<20); err != nil {
-		t.Fatal(err)
-	}
-	refused := func() bool {
-		err := await(t, func(done func(error)) { s.Commit(commitOf(user(contoso, 1), 1, presence.Busy), done) })
-		if err != nil && !errors.Is(err, ErrStorageLow) {
-			t.Fatalf("commit: %v", err)
-		}
-		return err != nil
-	}
-	testkit.Eventually(t, "commits are refused", refused)
-	if err := datadir.Allocate(filepath.Join(mount, "more"), 400<<20); err != nil {
-		t.Fatal(err)
-	}
-	testkit.Eventually(t, "the ballast is released", func() bool { return !there(filepath.Join(cfg.Dir, datadir.BallastFile)) })
-	for _, name := range []string{"filler", "more"} {
-		if err := os.Remove(filepath.Join(mount, name)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	testkit.Eventually(t, "commits are taken again", func() bool { return !refused() })
-}
-
 // Close must return even if the directory is gone and Badger keeps retrying to write its last table.
 func TestCloseReturnsWhenTheDirectoryIsGone(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.Fatal = func(error) {}

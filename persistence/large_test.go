@@ -56,6 +56,7 @@ const atOnce = 64 // users in one message of another node
 
 // A small change rewrites the user's whole value, so transactions must be sized by the values and not by the changes.
 func TestManyLargeUsersChangeAtOnce(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for name, tt := range map[string]struct{ size, users int }{
 		"60 KB": {60 << 10, atOnce}, "the largest records": {kv.MaxValue - 1024, atOnce / 4},
@@ -92,6 +93,7 @@ func blocks(n int) (all []presence.Element) {
 
 // The user's blocks do not fit into one transaction.
 func TestUserWithManyBlocksIsStoredInParts(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	const n = 25_000
@@ -120,6 +122,7 @@ func TestUserWithManyBlocksIsStoredInParts(t *testing.T) {
 }
 
 func TestABackupOfLargeUsersIsRestored(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	s := atNoon(t)
@@ -144,6 +147,7 @@ func TestABackupOfLargeUsersIsRestored(t *testing.T) {
 
 // Pruning rewrites whole values, which do not all fit into one transaction.
 func TestLargeValuesArePruned(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	var clock testClock
 	clock.set(noon)
@@ -201,6 +205,7 @@ func TestOversizedUserDoesNotAffectOthers(t *testing.T) {
 // If Badger finds a transaction too big, the store retries with smaller ones and refuses only the write that never
 // fits.
 func TestTransactionTooBigForBadgerIsSplit(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)

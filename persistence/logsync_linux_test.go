@@ -12,12 +12,14 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/presence"
 )
 
 // Each commit is answered only after the log file that holds it was synced, including the first commit in a new log.
 func TestTheLogThatHasTheCommitIsSynced(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	var synced atomic.Pointer[[]byte]
 	logs := map[string]bool{}

@@ -66,7 +66,7 @@ func filesChild() bool {
 		go func() {
 			for n := 0; ; n++ {
 				s.Load(filesCommit(n).User, func(Loaded, error) {})
-				time.Sleep(100 * time.Microsecond)
+				time.Sleep(100 * time.Microsecond) // paces the load
 			}
 		}()
 	}
@@ -152,11 +152,13 @@ func (t *fileHog) run() {
 func (t *fileHog) strike() {
 	t.once.Do(func() {
 		<-t.waits
-		for {
-			if logs, err := filepath.Glob(filepath.Join(t.dir, datadir.BadgerDir, "*.mem")); err == nil && len(logs) == 1 {
-				break // every full log is a table
+		if err := testkit.Poll(testkit.MaxWait, func() error {
+			if logs, _ := filepath.Glob(filepath.Join(t.dir, datadir.BadgerDir, "*.mem")); len(logs) != 1 { // the pattern is valid
+				return fmt.Errorf("not every full log has become a table: %q", logs)
 			}
-			time.Sleep(time.Millisecond)
+			return nil
+		}); err != nil {
+			panic(err) // in the child process, whose output the test shows
 		}
 		t.take()
 		time.AfterFunc(200*time.Millisecond, func() {
@@ -213,6 +215,7 @@ func runOutOfFiles(t *testing.T, mode string) (stored, lost int, said string) {
 // If a compaction cannot create a table, the store must fail and reopen with all data. Badger alone would lose the
 // users.
 func TestCompactionThatCannotCreateATableLosesNothing(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	stored, lost, said := runOutOfFiles(t, "once")
 	if !strings.Contains(said, ErrFailed.Error()) {
@@ -225,6 +228,7 @@ func TestCompactionThatCannotCreateATableLosesNothing(t *testing.T) {
 
 // With almost no free descriptors the store may fail, but it must not lose an acknowledged commit.
 func TestRunningOutOfFileDescriptorsLosesNothing(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	for round := range roundsOf(t, 1) {

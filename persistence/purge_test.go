@@ -14,6 +14,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/writer"
@@ -104,6 +105,7 @@ func (r setRaw) Apply(b *writer.Batch, _ int) (int, error) { return 0, b.Txn.Set
 
 // The store has several levels, a reader from before the erasure, a quarantined value, and commits during the purge.
 func TestPurgeOfAStoreInUse(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.NoSync, cfg.faults.MemTable = true, 4*mib

@@ -168,6 +168,7 @@ func readersOfRecords(t *testing.T, s *Store, u presence.UserID) map[string]func
 }
 
 func TestEveryOperationSurvivesAnUnreadableValue(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(contoso, 2)
@@ -329,6 +330,7 @@ func TestCheckAcceptsLateFeedEntries(t *testing.T) {
 // After damage to any value of the feed, the store keeps working and reopens. Readers get ErrResync where entries are
 // missing, and miss nothing afterwards.
 func TestFeedRecoversFromAnUnreadableValue(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	alice, bob := user(contoso, 1), user(fabrikam, 2)
 	for name, prefix := range map[string][]byte{

@@ -51,6 +51,7 @@ func storeUsers(t *testing.T, s *Store, users int) {
 
 // On a nearly full disk, deleted data must be freed without any further commit.
 func TestDeletedDataIsReclaimedOnALowDisk(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	const users = filesUsers
 	cfg, d := guarded(t, 4096*mib, 4096*mib)
@@ -88,6 +89,7 @@ func TestDeletedDataIsReclaimedOnALowDisk(t *testing.T) {
 // A compaction that is not needed any more, or that the store's end waits for,
 // stops before its next step.
 func TestCompactionStopsWhenThereIsSpace(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	cfg, d := guarded(t, 4096*mib, 4096*mib)
 	cfg.Ballast = -1

@@ -39,6 +39,7 @@ func note(v presence.Version, text string) presence.Element {
 }
 
 func TestRestoreMergesTheCopiesOfAllFiles(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	a, b := openStore(t, testConfig(t)), openStore(t, testConfig(t))
 	alice, bob, carol := user(contoso, 1), user(contoso, 2), user(contoso, 3)
@@ -118,6 +119,7 @@ func isWorded(err error) bool {
 }
 
 func TestEveryCutAndEveryFlippedBitIsNoticed(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	whole := bytes.Join([][]byte{sample(t, BackupHead{Part: 1, Of: 2}), sample(t, BackupHead{Part: 2, Of: 2})}, nil)
@@ -236,6 +238,7 @@ func TestRestoreAcceptsFutureVersions(t *testing.T) {
 }
 
 func TestRestoreRefusesANonEmptyDirectory(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	backup := file(t, sample(t, only))
 	used := testConfig(t)
@@ -278,6 +281,7 @@ func tree(t *testing.T, dir string) map[string]int64 {
 }
 
 func TestInterruptedRestoreLeavesNothing(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	s := openStore(t, testConfig(t))
 	var all []Commit

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence/internal/kv"
 )
@@ -31,6 +32,7 @@ func countRows(t *testing.T, s *Store) (n int) {
 }
 
 func TestTheNewestRowWins(t *testing.T) {
+	t.Parallel()
 	s, key := openStore(t, testConfig(t)), []byte("k")
 	for i, step := range []struct {
 		write            func(*messages.Row, func(error))
@@ -58,6 +60,8 @@ func TestTheNewestRowWins(t *testing.T) {
 
 // The disk fails at each transaction of a large write in turn.
 func TestRowsAreAllOrNothingAcrossACrash(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	outcomes := map[int]bool{}
 	for failAt := int64(1); ; failAt++ {
 		var left atomic.Int64
@@ -93,6 +97,7 @@ func TestRowsAreAllOrNothingAcrossACrash(t *testing.T) {
 }
 
 func TestABackupHasAllOfAWriteThatIsUnderWay(t *testing.T) {
+	t.Parallel()
 	var s *Store
 	var backup []byte
 	var writing atomic.Bool
@@ -116,6 +121,7 @@ func TestABackupHasAllOfAWriteThatIsUnderWay(t *testing.T) {
 }
 
 func TestADamagedRowCanBeFetchedAgain(t *testing.T) {
+	t.Parallel()
 	for _, prefix := range []string{kv.RowPrefix, kv.AttachmentPrefix} {
 		s, rows := openStore(t, testConfig(t)), manyRows(1)[:2]
 		if _, err := s.PutRows(rows); err != nil {

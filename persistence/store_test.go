@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"fmt"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +17,7 @@ func TestMain(m *testing.M) {
 	if crashChild() || filesChild() {
 		return
 	}
+	debug.SetGCPercent(400) // each store allocates memtables of megabytes, which would start a collection every time
 	goleak.VerifyTestMain(m)
 }
 

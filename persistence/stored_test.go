@@ -47,6 +47,7 @@ func located(t testing.TB, c *Commit, locations int) []byte {
 
 // A value that the first release truncated is repaired when it is read, and rewritten soon after Open.
 func TestValuesTruncatedByTheFirstReleaseAreRepaired(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	alice := rich(user(contoso, 1), noon)
 	key := kv.UserKey(kv.KindPresence, alice.User, "")

@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/reader"
 	"rollcall/persistence/internal/writer"
 	"rollcall/presence"
@@ -72,6 +73,7 @@ func TestStorageErrorEndsTheStore(t *testing.T) {
 }
 
 func TestFullQueueRefusesNewCommitsAndStoresQueuedOnes(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	hold := newBlockedDisk()
 	cfg := testConfig(t)

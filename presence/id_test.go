@@ -121,6 +121,7 @@ func TestShardGolden(t *testing.T) {
 // chi-squared over the shards: its mean is 4095 and its deviation 90, so the
 // bounds are five deviations wide.
 func TestShardSpread(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for name, next := range map[string]func(i int) UserID{

@@ -64,6 +64,7 @@ func TestAnApplicationReplacesItsOwnSessions(t *testing.T) {
 
 // The record stays small, however many sessions and calls applications leave behind in a day.
 func TestARecordStaysSmall(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	for name, publish := range map[string]func(u *user, id string){
 		"sessions that are left": func(u *user, id string) { u.must(u.appSession("a", id, 5*time.Minute)) },
@@ -95,6 +96,7 @@ func TestARecordStaysSmall(t *testing.T) {
 
 // Merged replicas evict and forget the same elements.
 func TestReplicasAgreeOnTheSurplus(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	rapid.Check(t, func(t *rapid.T) {
 		crowded := func(label string) *Record {

@@ -15,6 +15,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"rollcall/gateway/auth"
+	"rollcall/internal/testkit"
 )
 
 func TestRotatedKeyIsPickedUp(t *testing.T) {
@@ -44,11 +45,7 @@ func TestWithdrawnKeyStopsWorking(t *testing.T) {
 
 	c.advance(auth.KeyLife)
 	accept(t, v, first.sign(t, with(claims, fields{"name": "starts the fetch"}), nil))
-	for deadline := time.Now().Add(time.Minute); p.fetched() < 2; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("old keys are not fetched again")
-		}
-	}
+	testkit.Eventually(t, "old keys are fetched again", func() bool { return p.fetched() >= 2 })
 	auth.AwaitFetch(t.Context(), v, p.URL)
 	raw := first.sign(t, with(claims, map[string]any{"name": "fresh"}), nil)
 	_, err := v.Verify(context.Background(), raw)

@@ -9,6 +9,7 @@ import (
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 )
 
 // guestName returns the id by which the home tenant refers to a user of the guest tenant.
@@ -158,12 +159,7 @@ func TestSocketSlotIsReleased(t *testing.T) {
 	}
 	a.do(1, map[string]any{"type": "bye"})
 	a.closedWith(1000)
-	for deadline := time.Now().Add(maxWait); n.Front.Conns.Sockets() != 0; {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d sockets after the client left", n.Front.Conns.Sockets())
-		}
-		<-time.After(time.Millisecond)
-	}
+	testkit.Eventually(t, "the socket's slot is free", func() bool { return n.Front.Conns.Sockets() == 0 })
 }
 
 func TestLastSeenSetting(t *testing.T) {
@@ -175,12 +171,12 @@ func TestLastSeenSetting(t *testing.T) {
 	name := gatewaytest.MRI(t, "alice")
 	shown := func(want bool) {
 		t.Helper()
-		read := func() reply { return call(t, http.MethodGet, n.URL+"/v1/presence?user="+name, n.User(t, "bob"), "") }
-		r := read()
-		for end := time.Now().Add(10 * time.Second); !strings.Contains(r.body, `"Offline"`) && time.Now().Before(end); r = read() {
-			time.Sleep(time.Millisecond) // signing out is answered before it is stored
-		}
-		if !strings.Contains(r.body, `"Offline"`) || strings.Contains(r.body, `"lastActive"`) != want {
+		var r reply
+		testkit.Eventually(t, "alice is offline", func() bool { // signing out is answered before it is stored
+			r = call(t, http.MethodGet, n.URL+"/v1/presence?user="+name, n.User(t, "bob"), "")
+			return strings.Contains(r.body, `"Offline"`)
+		})
+		if strings.Contains(r.body, `"lastActive"`) != want {
 			t.Errorf("bob reads %s, want a last activity: %t", r.body, want)
 		}
 	}

@@ -117,7 +117,7 @@ func TestSlowResponseCarriesTheTimeAtWhichItWasWritten(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	var ended int64
 	slow := n.Front.Wrap(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond) // the handler is slow
 		ended = n.Front.Actors.ClusterTime().UnixMicro()
 		w.WriteHeader(http.StatusNoContent)
 	}))

@@ -14,6 +14,7 @@ import (
 
 	"rollcall/gateway/front"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 )
 
 // read opens an event stream by its address, as EventSource and curl do.
@@ -69,11 +70,7 @@ func TestEventStreamWatchesTheUsersInItsQuery(t *testing.T) {
 		t.Fatalf("%d %s", r.status, r.body)
 	}
 	s.state(alice, "Busy")
-	for began := time.Now(); acknowledged(t, n) == 0; time.Sleep(time.Millisecond) {
-		if time.Since(began) > maxWait {
-			t.Fatal("nobody acknowledges")
-		}
-	}
+	testkit.Eventually(t, "a state is acknowledged", func() bool { return acknowledged(t, n) > 0 })
 }
 
 // acknowledged returns the number of states that clients have acknowledged to the node.

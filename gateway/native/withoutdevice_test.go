@@ -13,6 +13,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/gateway/graph"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -40,17 +41,18 @@ func (c *clocked) setPolicy(t *testing.T, settings string) {
 func (c *clocked) awaitChange(t *testing.T, login, activity string) {
 	t.Helper()
 	var newest string
-	for end := time.Now().Add(time.Minute); !strings.Contains(newest, `"activity":"`+activity+`"`); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("the newest change of %s is %s, want %s", login, newest, activity)
-		}
+	testkit.Await(t, func() error {
 		c.pass(time.Second)
 		for line := range strings.Lines(call(t, http.MethodGet, c.URL+"/v1/changes?after=start", c.App(t), "").body) {
 			if strings.Contains(line, gatewaytest.MRI(t, login)) {
 				newest = line
 			}
 		}
-	}
+		if !strings.Contains(newest, `"activity":"`+activity+`"`) {
+			return fmt.Errorf("the newest change of %s is %s, want %s", login, newest, activity)
+		}
+		return nil
+	})
 }
 
 // Each subtest is a run of the node on the same directory. No user is connected, watched or read.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 )
 
 // secretPath is the part of a receiver's URL that no output of the node may show.
@@ -63,22 +64,6 @@ func (n *node) admin(path string) func() string {
 	}
 }
 
-// eventually waits until an output contains a text, and returns that output.
-func eventually(t *testing.T, output func() string, want string) string {
-	t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(maxWait); ; <-tick.C {
-		got := output()
-		if strings.Contains(got, want) {
-			return got
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no %q in\n%s", want, got)
-		}
-	}
-}
-
 func TestFailingReceiverIsReported(t *testing.T) {
 	t.Parallel()
 	n, log := startLogged(t)
@@ -90,14 +75,14 @@ func TestFailingReceiverIsReported(t *testing.T) {
 	n.set("alice", "Busy", "InACall")
 	host, metrics := r.Listener.Addr().String(), n.admin("/metrics")
 
-	eventually(t, metrics, "rollcall_notification_subscriptions_failing 2\n")
-	eventually(t, n.admin("/admin/v1/delivery?user="+id(t, "alice")), "the receiver "+host+" answered with status 500")
-	eventually(t, n.admin("/admin/v1/devices?user="+id(t, "carol")), "the receiver "+host+" answered with status 500")
-	eventually(t, log.String, `level=WARN msg="a webhook receiver keeps failing" host=`+host+` reason="answered with status 500" failures=3`)
+	testkit.AwaitText(t, metrics, "rollcall_notification_subscriptions_failing 2\n")
+	testkit.AwaitText(t, n.admin("/admin/v1/delivery?user="+id(t, "alice")), "the receiver "+host+" answered with status 500")
+	testkit.AwaitText(t, n.admin("/admin/v1/devices?user="+id(t, "carol")), "the receiver "+host+" answered with status 500")
+	testkit.AwaitText(t, log.String, `level=WARN msg="a webhook receiver keeps failing" host=`+host+` reason="answered with status 500" failures=3`)
 
 	r.answers(nil)
-	eventually(t, metrics, "rollcall_notification_subscriptions_failing 0\n")
-	if text := eventually(t, log.String, "a webhook receiver takes calls again"); strings.Count(text, "keeps failing") != 1 {
+	testkit.AwaitText(t, metrics, "rollcall_notification_subscriptions_failing 0\n")
+	if text := testkit.AwaitText(t, log.String, "a webhook receiver takes calls again"); strings.Count(text, "keeps failing") != 1 {
 		t.Errorf("want one warning for both subscriptions of the receiver:\n%s", text)
 	}
 }
@@ -108,9 +93,9 @@ func TestEndedSubscriptionDoesNotCountAsFailing(t *testing.T) {
 	r.answers(func() int { return http.StatusNotFound })
 	s := n.ask(n.App(t), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
 	n.set("alice", "Busy", "InACall")
-	eventually(t, n.admin("/metrics"), "rollcall_notification_subscriptions_failing 1\n")
+	testkit.AwaitText(t, n.admin("/metrics"), "rollcall_notification_subscriptions_failing 1\n")
 	n.ask(n.App(t), "DELETE", "subscriptions/"+s["id"].(string), nil, http.StatusNoContent)
-	eventually(t, n.admin("/metrics"), "rollcall_notification_subscriptions_failing 0\n")
+	testkit.AwaitText(t, n.admin("/metrics"), "rollcall_notification_subscriptions_failing 0\n")
 }
 
 func TestFailingLifecycleReceiverIsReported(t *testing.T) {
@@ -121,7 +106,7 @@ func TestFailingLifecycleReceiverIsReported(t *testing.T) {
 	s := wanted(r, "communications/presences/"+id(t, "alice"), 3*time.Second)
 	s["lifecycleNotificationUrl"] = lifecycle.URL + secretPath
 	n.ask(n.App(t), "POST", "subscriptions", s, http.StatusCreated)
-	text := eventually(t, log.String, `keeps failing" host=`+lifecycle.Listener.Addr().String()+` reason="answered with status 502"`)
+	text := testkit.AwaitText(t, log.String, `keeps failing" host=`+lifecycle.Listener.Addr().String()+` reason="answered with status 502"`)
 	if strings.Contains(text, "s3cret") {
 		t.Errorf("the log has the receiver's key:\n%s", text)
 	}
@@ -163,11 +148,11 @@ func TestReceiversURLStaysSecret(t *testing.T) {
 	untrusted := httptest.NewTLSServer(http.NotFoundHandler())
 	t.Cleanup(untrusted.Close)
 	subscribe(untrusted.URL, http.StatusBadRequest)
-	eventually(t, log.String, "has no certificate that is trusted: tls: failed to verify certificate")
+	testkit.AwaitText(t, log.String, "has no certificate that is trusted: tls: failed to verify certificate")
 
 	n.set("alice", "Busy", "InACall")
 	for _, host := range hosts {
-		outputs = append(outputs, eventually(t, n.admin("/admin/v1/delivery?user="+id(t, "alice")), "the receiver "+host))
+		outputs = append(outputs, testkit.AwaitText(t, n.admin("/admin/v1/delivery?user="+id(t, "alice")), "the receiver "+host))
 	}
 	for _, path := range []string{"/metrics", "/admin/v1/devices?user=" + id(t, "carol"), "/admin/v1/connections", "/admin/v1/top", "/admin/v1/explain?user=" + id(t, "carol")} {
 		outputs = append(outputs, n.admin(path)())
@@ -203,7 +188,7 @@ func TestRepeatedBatchesAreNotReportedAsCalls(t *testing.T) {
 	n.ask(n.App(t), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
 	n.set("alice", "Busy", "InACall")
 	metrics := n.admin("/metrics")
-	eventually(t, func() string { return fmt.Sprint(strings.Contains(metrics(), "resends_total 0\n")) }, "false")
+	testkit.AwaitText(t, func() string { return fmt.Sprint(strings.Contains(metrics(), "resends_total 0\n")) }, "false")
 	if got := n.admin("/admin/v1/delivery?user=" + id(t, "alice"))(); !strings.Contains(got, "sent, not acknowledged") {
 		t.Error(got)
 	}

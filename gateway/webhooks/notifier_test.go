@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 func TestReceiverIsNotifiedOfChanges(t *testing.T) {
@@ -114,9 +116,7 @@ func TestUndeliveredChangeIsSentAfterARestart(t *testing.T) {
 		n.ask(n.User(t, "carol"), "POST", "subscriptions", wanted(r, "communications/presences/"+id(t, "alice"), time.Hour), http.StatusCreated)
 		r.answers(func() int { return http.StatusInternalServerError })
 		n.set("alice", "Busy", "InACall")
-		for until := time.Now().Add(maxWait); r.called() == 0 && time.Now().Before(until); {
-			time.Sleep(10 * time.Millisecond)
-		}
+		testkit.Eventually(t, "the receiver is called", func() bool { return r.called() > 0 })
 	})
 	r.answers(nil)
 	start(t, dir)

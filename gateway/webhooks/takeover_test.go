@@ -13,6 +13,7 @@ import (
 	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 )
 
 // slowCall makes the receiver keep its next call until the first function is called. The
@@ -63,15 +64,6 @@ func (n *node) get(path string) string {
 	return string(b)
 }
 
-func (n *node) await(what string, is func() bool) {
-	n.t.Helper()
-	for until := time.Now().Add(maxWait); !is(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(until) {
-			n.t.Fatalf("%s: not within %s", what, maxWait)
-		}
-	}
-}
-
 // owns reports whether the node knows all members and owns a demo user.
 func (n *node) owns(login string, members int) bool {
 	n.t.Helper()
@@ -97,7 +89,7 @@ func pairWithOwner(t *testing.T) (old, next *node) {
 	old = member()
 	m, _ := old.Membership()
 	next = member(m.Gossip)
-	old.await("an owner", func() bool {
+	testkit.Eventually(t, "an owner", func() bool {
 		if next.owns("carol", 2) {
 			old, next = next, old
 		}
@@ -131,7 +123,7 @@ func handOverDuringCall(t *testing.T) (conclusive bool) {
 	begun()
 
 	old.BeginDrain()
-	next.await("the new owner", next.tells)
+	testkit.Eventually(t, "the new owner", next.tells)
 	next.set("alice", "Away", "Away")
 	select {
 	case n := <-r.told:

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // fill sends to a peer that does not read until the outbox refuses, and
@@ -38,20 +40,16 @@ func fill(t *testing.T, c *Conn, size int) int {
 // the kernel may yet take what is queued.
 func sendUntilClosed(t *testing.T, send func() error) {
 	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for begun := time.Now(); time.Since(begun) < maxWait; {
+	testkit.Eventually(t, "the write timeout ends the connection", func() bool {
 		err := send()
-		switch {
-		case errors.Is(err, ErrClosed):
-			return
-		case errors.Is(err, ErrSlow):
-			<-tick.C
-		case err != nil:
+		for err == nil {
+			err = send()
+		}
+		if !errors.Is(err, ErrClosed) && !errors.Is(err, ErrSlow) {
 			t.Fatal(err)
 		}
-	}
-	t.Fatal("the write timeout never ended the connection")
+		return errors.Is(err, ErrClosed)
+	})
 }
 
 func transports(t *testing.T, test func(t *testing.T, over transport)) {

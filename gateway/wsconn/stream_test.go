@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 type streamServer struct {
@@ -175,24 +177,16 @@ func TestStreamLastHeardFollowsTCPAcknowledgements(t *testing.T) {
 	s := serveStream(t, &Config{}, nil)
 	p, st, _ := openStream(t, s)
 	first := st.LastHeard()
-	for deadline := time.Now().Add(5 * time.Second); time.Since(first) < 3*time.Duration(ackSlack); {
-		if time.Now().After(deadline) {
-			t.Fatal("time stands still")
-		}
+	testkit.Eventually(t, "the stream has been silent for a while", func() bool {
 		if heard := st.LastHeard(); heard.Sub(first) > time.Duration(ackSlack) && sinceAck(bare(st.nc)) > 0 {
 			t.Fatalf("heard of after %s, though nothing was sent", heard.Sub(first))
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return time.Since(first) >= 3*time.Duration(ackSlack)
+	})
 	if err := st.Queue([]byte(":\n\n")); err != nil {
 		t.Fatal(err)
 	}
 	st.Flush()
 	p.wantText(":\n\n")
-	for deadline := time.Now().Add(5 * time.Second); !st.LastHeard().After(first.Add(time.Duration(ackSlack))); {
-		if time.Now().After(deadline) {
-			t.Fatal("the acknowledgement was not noticed")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	testkit.Eventually(t, "the acknowledgement is noticed", func() bool { return st.LastHeard().After(first.Add(time.Duration(ackSlack))) })
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package agent_test
 
 import (
@@ -7,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -158,7 +161,7 @@ func TestSleep(t *testing.T) {
 	run(t, config(t, folder))
 	f.sees(presence.ActAvailable)
 	f.login.PrepareForSleep(true)
-	desktoptest.Until(t, "the agent lets the computer sleep", func() bool { return !f.login.Inhibited() })
+	testkit.Eventually(t, "the agent lets the computer sleep", func() bool { return !f.login.Inhibited() })
 	f.sees(presence.ActOffline) // the connection is still open, so only the announcement can cause this
 	f.login.PrepareForSleep(false)
 	f.sees(presence.ActAvailable)
@@ -168,20 +171,27 @@ func TestNoStateFromBeforeArrivingIsShown(t *testing.T) {
 	f := newOffice(t, gatewaytest.Options{})
 	folder := agent.Folder(t.TempDir())
 	f.signIn(folder, f.node.URL, "laptop")
-	var faded atomic.Bool
+	var mu sync.Mutex
+	var seen []presence.Activity
+	hasSeen := func(a presence.Activity) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return slices.Contains(seen, a)
+	}
 	carol, err := client.Dial(t.Context(), client.Config{Server: f.node.URL, Token: client.StaticToken(f.node.User(t, "carol")), OnChange: func(p client.Presence) {
-		if p.Activity == presence.ActInactive {
-			faded.Store(true)
-		}
+		mu.Lock()
+		defer mu.Unlock()
+		seen = append(seen, p.Activity)
 	}})
 	testkit.Must(t, err)
 	defer func() { _ = carol.Close() }()
 	testkit.Must(t, carol.Watch(t.Context(), gatewaytest.MRI(t, "alice")))
+	testkit.Eventually(t, "Carol has Alice's first state", func() bool { return hasSeen(presence.ActOffline) })
 
 	f.shell.SetIdleOnce(6 * time.Minute)
 	run(t, config(t, folder))
-	f.sees(presence.ActAvailable)
-	if faded.Load() {
+	testkit.Eventually(t, "Carol sees Alice as available", func() bool { return hasSeen(presence.ActAvailable) })
+	if hasSeen(presence.ActInactive) {
 		t.Error("the person was shown as idle on arriving")
 	}
 }
@@ -234,7 +244,7 @@ func TestReconnectsAfterTheSDKHasGivenUp(t *testing.T) {
 	proxy.fail()
 	untilStatus(t, folder, agent.Connecting)
 	f.shell.SetLocked(true)
-	desktoptest.Until(t, "a second client tries", func() bool { return strings.Count(strings.Join(proxy.recorded(), ""), "refused") > 3 })
+	testkit.Eventually(t, "a second client tries", func() bool { return strings.Count(strings.Join(proxy.recorded(), ""), "refused") > 3 })
 	proxy.down.Store(false)
 	f.sees(presence.ActAway)
 	if s := untilStatus(t, folder, agent.Connected); s.Problem != "" || f.shell.Notifications() != "" {

@@ -1,8 +1,11 @@
+//go:build integration
+
 package agent_test
 
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -98,18 +101,12 @@ func (f *office) signIn(folder agent.Folder, server, name string) key {
 // sees waits until Bob sees Alice with the activity.
 func (f *office) sees(want presence.Activity) {
 	f.t.Helper()
-	for deadline := time.After(time.Minute); ; {
-		p, _ := f.bob.Presence(gatewaytest.MRI(f.t, "alice"))
-		if p.Activity == want && !p.Stale {
-			return
+	testkit.Await(f.t, func() error {
+		if p, _ := f.bob.Presence(gatewaytest.MRI(f.t, "alice")); p.Activity != want || p.Stale {
+			return fmt.Errorf("got %s/%s at Bob, want %s", p.Availability, p.Activity, want)
 		}
-		select {
-		case <-f.bob.Changes():
-		case <-time.After(50 * time.Millisecond):
-		case <-deadline:
-			f.t.Fatalf("Bob sees %s/%s, want %s", p.Availability, p.Activity, want)
-		}
-	}
+		return nil
+	})
 }
 
 func config(t testing.TB, folder agent.Folder) agent.Config {
@@ -134,7 +131,7 @@ func run(t testing.TB, c agent.Config) (stop func()) {
 // untilStatus waits until the agent in the folder has the given connection.
 func untilStatus(t testing.TB, folder agent.Folder, want agent.Connection) (s agent.Status) {
 	t.Helper()
-	desktoptest.Until(t, "the agent is "+string(want), func() bool {
+	testkit.Eventually(t, "the agent is "+string(want), func() bool {
 		s, _ = folder.Status()
 		return s.Connection == want && s.Desktop != ""
 	})

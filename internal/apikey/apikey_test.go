@@ -155,6 +155,7 @@ func TestDocumentedLimits(t *testing.T) {
 }
 
 func TestFullTenantLeavesRoomForOthers(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	k := newKeys(t, nil)
 	fill(k, MaxPerTenant-1)

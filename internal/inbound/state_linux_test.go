@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // The age counts from the arrival of data, also before the connection is accepted, and the end of the
@@ -19,7 +21,7 @@ func TestAgeOfDataThatWaited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const waited = 200 * time.Millisecond
+	const waited = 200 * time.Millisecond // real time, since the kernel measures the age
 	time.Sleep(waited)
 	sent := time.Now()
 	if _, err := client.Write([]byte("request")); err != nil {
@@ -64,11 +66,7 @@ func TestHungUp(t *testing.T) {
 		t.Error("an open connection has hung up")
 	}
 	_ = client.Close()
-	for deadline := time.Now().Add(10 * time.Second); !s.HungUp(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the client's end is not noticed without a read")
-		}
-	}
+	testkit.Eventually(t, "the client's end is noticed without a read", s.HungUp)
 	if _ = server.Close(); !s.HungUp() {
 		t.Error("a closed socket has not hung up")
 	}

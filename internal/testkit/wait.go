@@ -3,11 +3,12 @@ package testkit
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
 
-// MaxWait is how long Await and Eventually wait. Only a failing test waits so long, so it allows for a busy machine.
+// MaxWait is how long the functions that take a test wait. Only a failing test waits so long, so it allows for a busy machine.
 const MaxWait = 90 * time.Second
 
 // Poll calls check until it returns nil. After limit it gives up, and returns the last error. It works in real time and
@@ -44,6 +45,18 @@ func Eventually(t testing.TB, condition string, holds func() bool) {
 		}
 		return unmet
 	})
+}
+
+// AwaitText waits until the text contains want, and returns that text.
+func AwaitText(t testing.TB, text func() string, want string) (got string) {
+	t.Helper()
+	Await(t, func() error {
+		if got = text(); !strings.Contains(got, want) {
+			return fmt.Errorf("%q is not in:\n%s", want, got)
+		}
+		return nil
+	})
+	return got
 }
 
 // Must stops the test if err is not nil.

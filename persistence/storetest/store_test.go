@@ -133,11 +133,11 @@ func same(t *testing.T, real, twin disk, u presence.UserID) {
 	t.Helper()
 	var views [2]any
 	for i, s := range []disk{real, twin} {
-		deadline := time.Now().Add(20 * time.Second)
-		root, known := s.Root(u.Shard())
-		for ; !known && time.Now().Before(deadline); root, known = s.Root(u.Shard()) {
-			time.Sleep(time.Millisecond)
-		}
+		testkit.Eventually(t, "the shard's root is known", func() bool {
+			_, known := s.Root(u.Shard())
+			return known
+		})
+		root, _ := s.Root(u.Shard())
 		c, found, err := s.Copy(u)
 		have, err2 := s.Have(u.Shard())
 		loaded := make(chan persistence.Loaded, 1)

@@ -25,12 +25,11 @@ var (
 // TestNamesInDocs: a file, a folder or a symbol of the code that a page names in backticks is there.
 func TestNamesInDocs(t *testing.T) {
 	testkit.NoRace(t)
-	root := repository
-	files, err := scan(root)
+	files, err := sources()
 	if err != nil {
 		t.Fatal(err)
 	}
-	missing, found := missingNames(t, root, identifiers(files))
+	missing, found := missingNames(t, repository, identifiers(files))
 	if found < 50 {
 		t.Fatalf("%d names found: the docs were not checked", found)
 	}

@@ -78,6 +78,9 @@ func deadLinks(t *testing.T, root fs.FS) (broken []string, pages int) {
 				}
 			}
 		}
+		if !strings.Contains(text, "docs/") { // much faster than the regular expression
+			return nil
+		}
 		for _, page := range pageName.FindAllString(text, -1) {
 			if _, err := fs.Stat(root, page); err != nil {
 				broken = append(broken, name+": names "+page+", which is not there")

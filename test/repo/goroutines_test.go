@@ -28,7 +28,6 @@ var unguarded = map[string]string{
 	"gateway/native API.serveChanges":                   "it only cancels",
 	"gateway/wsconn workerPool.start":                   "what a peer sends is handled under a guard",
 	"gateway/wsconn pollers.start":                      "it only queues connections",
-	"actors/testnet Link.post":                          "it runs in tests",
 	"gateway/wsconn hijackStream":                       "it forgets what it reads",
 	"persistence/internal/badgerdb DB.shutDown":         "the store is closed: with the node, or by a command",
 	"persistence/internal/badgerdb verifier.openTables": "openTable recovers, and the node is not ready yet",
@@ -47,7 +46,7 @@ type start struct {
 
 func TestGoroutinesOutliveAPanic(t *testing.T) {
 	testkit.NoRace(t)
-	files, err := scan(repository)
+	files, err := sources()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ const maxPackageFiles = 25
 
 func TestPackagesAreSmallAndDocumented(t *testing.T) {
 	testkit.NoRace(t)
-	files, err := scan(repository)
+	files, err := sources()
 	if err != nil {
 		t.Fatal(err)
 	}

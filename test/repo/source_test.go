@@ -12,6 +12,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 )
 
 var repository = os.DirFS("../..")
@@ -30,6 +31,9 @@ type source struct {
 	fset   *token.FileSet
 	file   *ast.File
 }
+
+// sources returns the Go files of the project, which are parsed once.
+var sources = sync.OnceValues(func() ([]source, error) { return scan(repository) })
 
 // scan parses every Go file below root that belongs to this module.
 func scan(root fs.FS) ([]source, error) {

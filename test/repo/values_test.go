@@ -20,7 +20,7 @@ var storedValueReaders = []string{"gateway/explain/timeline.go"}
 
 func TestRoutesAndFlagsShareTheirParsers(t *testing.T) {
 	testkit.NoRace(t)
-	files, err := scan(repository)
+	files, err := sources()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,11 +1,11 @@
+//go:build integration
+
 package autostart
 
 import (
-	"encoding/xml"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -13,13 +13,9 @@ import (
 	"rollcall/internal/testkit"
 )
 
-var awkward = []string{`two words`, `"double" 'single'`, `back\slash\n`, "$HOME `id` $(id)", `100%u %%`, `a;b&c|<d>#*~`, `Jürgen`}
-
 // TestGLibStartsTheEntry lets GLib, with which GNOME and Xfce start such entries, start one.
 func TestGLibStartsTheEntry(t *testing.T) {
-	if _, err := exec.LookPath("gio"); err != nil {
-		testkit.LeaveOut(t, "gio is not installed: tools/need gio=libglib2.0-bin")
-	}
+	gio := testkit.Program(t, "gio")
 	home := desktoptest.Isolate(t)
 	for _, name := range []string{`my "own" $program's \name`, `100% mine`} {
 		program := filepath.Join(home, name)
@@ -30,11 +26,11 @@ func TestGLibStartsTheEntry(t *testing.T) {
 		if err != nil || !Installed() || filepath.Dir(place) != home+"/autostart" {
 			t.Fatalf("installed at %s: %v", place, err)
 		}
-		if out, err := exec.Command("gio", "launch", place).CombinedOutput(); err != nil {
+		if out, err := exec.Command(gio, "launch", place).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
 		var got []byte
-		desktoptest.Until(t, "the program has run", func() bool {
+		testkit.Eventually(t, "the program has run", func() bool {
 			got, err = os.ReadFile(program + ".out")
 			return err == nil
 		})
@@ -49,14 +45,5 @@ func TestGLibStartsTheEntry(t *testing.T) {
 	}
 	if _, err := Install([]string{"/bin/a\nHidden=true"}); err == nil || Installed() {
 		t.Error("a path with a line break was installed")
-	}
-}
-
-func TestLaunchAgentKeepsArguments(t *testing.T) {
-	var plist struct {
-		Arguments []string `xml:"dict>array>string"`
-	}
-	if err := xml.Unmarshal([]byte(launchAgent(awkward)), &plist); err != nil || !slices.Equal(plist.Arguments, awkward) {
-		t.Errorf("got %q, %v", plist.Arguments, err)
 	}
 }

@@ -10,25 +10,13 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/jezek/xgb"
 	"github.com/jezek/xgb/xproto"
 	"github.com/jezek/xgb/xtest"
 
-	"rollcall/internal/pause"
 	"rollcall/internal/testkit"
 )
-
-// Until waits until the condition holds, and fails the test after a minute.
-func Until(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); _ = pause.For(t.Context(), 10*time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain for this: %s", what)
-		}
-	}
-}
 
 // Isolate gives the test an environment without any desktop, and a home folder of its own. It returns that folder.
 func Isolate(t testing.TB) string {
@@ -48,12 +36,9 @@ func Isolate(t testing.TB) string {
 }
 
 // start runs a program until the test ends or stop is called. It returns the program's standard output.
-func start(t testing.TB, debianPackage, program string, args ...string) (out *bufio.Reader, stop func()) {
+func start(t testing.TB, program string, args ...string) (out *bufio.Reader, stop func()) {
 	t.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		testkit.LeaveOut(t, "%s is not installed: tools/need %s=%s", program, program, debianPackage)
-	}
-	cmd := exec.Command(program, args...)
+	cmd := exec.Command(testkit.Program(t, program), args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	pipe, err := cmd.StdoutPipe()
 	testkit.Must(t, err)
@@ -68,7 +53,7 @@ func StartBus(t testing.TB) (stop func()) {
 	config := filepath.Join(t.TempDir(), "bus.conf")
 	testkit.Must(t, os.WriteFile(config, []byte(`<busconfig><listen>`+os.Getenv("DBUS_SESSION_BUS_ADDRESS")+`</listen><auth>EXTERNAL</auth>
 <policy context="default"><allow send_destination="*"/><allow receive_sender="*"/><allow own="*"/></policy></busconfig>`), 0o600))
-	out, stop := start(t, "dbus-daemon", "dbus-daemon", "--config-file="+config, "--nofork", "--print-address")
+	out, stop := start(t, "dbus-daemon", "--config-file="+config, "--nofork", "--print-address")
 	_, err := out.ReadString('\n')
 	testkit.Must(t, err)
 	return stop
@@ -83,7 +68,7 @@ type Display struct {
 
 // StartDisplay runs Xvfb on a free display.
 func StartDisplay(t testing.TB) *Display {
-	out, stop := start(t, "xvfb", "Xvfb", "-displayfd", "1", "-screen", "0", "64x64x8", "-nolisten", "tcp", "-noreset", "-extension", "GLX")
+	out, stop := start(t, "Xvfb", "-displayfd", "1", "-screen", "0", "64x64x8", "-nolisten", "tcp", "-noreset", "-extension", "GLX")
 	number, err := out.ReadString('\n')
 	testkit.Must(t, err)
 	t.Setenv("DISPLAY", ":"+strings.TrimSpace(number))
@@ -102,9 +87,9 @@ func (d *Display) MovePointer() {
 
 // StartSound runs PulseAudio with the sources "microphone" and "speaker.monitor". Call Isolate first.
 func StartSound(t testing.TB) (stop func()) {
-	_, stop = start(t, "pulseaudio", "pulseaudio", "-n", "--exit-idle-time=-1", "--use-pid-file=no", "--realtime=no", "--high-priority=no",
+	_, stop = start(t, "pulseaudio", "-n", "--exit-idle-time=-1", "--use-pid-file=no", "--realtime=no", "--high-priority=no",
 		"-L", "module-native-protocol-unix", "-L", "module-null-source source_name=microphone", "-L", "module-null-sink sink_name=speaker")
-	Until(t, "PulseAudio listens", func() bool {
+	testkit.Eventually(t, "PulseAudio listens", func() bool {
 		conn, err := net.Dial("unix", soundSocket())
 		return err == nil && conn.Close() == nil
 	})
@@ -115,7 +100,7 @@ func soundSocket() string { return filepath.Join(os.Getenv("XDG_RUNTIME_DIR"), "
 
 // Record runs a program that records from a source until stop is called. It returns once sound arrives.
 func Record(t testing.TB, source string) (stop func()) {
-	out, stop := start(t, "pulseaudio-utils", "parec", "--device", source, "--client-name", "Secret Dialer", "--stream-name", "Secret Meeting",
+	out, stop := start(t, "parec", "--device", source, "--client-name", "Secret Dialer", "--stream-name", "Secret Meeting",
 		"--server", "unix:"+soundSocket(), "--format", "u8", "--rate", "1000", "--channels", "1", "--latency-msec", "50")
 	_, err := out.ReadByte()
 	testkit.Must(t, err)

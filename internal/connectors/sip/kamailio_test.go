@@ -1,7 +1,8 @@
+//go:build integration
+
 package sip
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"flag"
@@ -22,7 +23,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"go.uber.org/goleak"
 
 	"rollcall/client"
 	"rollcall/gateway/gatewaytest"
@@ -31,26 +31,6 @@ import (
 	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// record collects text from several goroutines.
-type record struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (r *record) Write(p []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.text.Write(p)
-}
-
-func (r *record) String() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.text.String()
-}
 
 // office is a telephone system, a node, and a watcher.
 type office struct {
@@ -308,11 +288,12 @@ func BenchmarkExtensions(b *testing.B) {
 			heap, cpu, start := heapMiB(), cpuTime(b), time.Now()
 			p := o.start(transport, people...)
 			subscribed := func(reconnects int) {
-				for p.metric("reconnects_total", "") < reconnects || p.metric("subscriptions", "") < len(people) {
-					if time.Sleep(200 * time.Millisecond); time.Since(start) > 5*time.Minute {
-						b.Fatalf("the subscriptions are incomplete: %+v", p.Status.Snapshot())
+				testkit.Must(b, testkit.Poll(5*time.Minute, func() error {
+					if p.metric("reconnects_total", "") < reconnects || p.metric("subscriptions", "") < len(people) {
+						return fmt.Errorf("the subscriptions are incomplete: %+v", p.Status.Snapshot())
 					}
-				}
+					return nil
+				}))
 			}
 			subscribed(0)
 			results := map[string]float64{"s-to-subscribe": time.Since(start).Seconds(), "heap-MiB": heapMiB() - heap}

@@ -1,19 +1,17 @@
 package badgerdb
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"go.uber.org/goleak"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/datadir"
 )
 
@@ -63,13 +61,9 @@ func TestFailedCompactionLetsTheNextOneBegin(t *testing.T) {
 		}}
 	})
 	close(opened)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for d.cfg.Failure.Err() == nil || activeCompaction.Load() != nil {
-		if pause.For(ctx, time.Millisecond) != nil {
-			t.Fatalf("failure %v, active compaction %v; want a failure and no active compaction", d.cfg.Failure.Err(), activeCompaction.Load())
-		}
-	}
+	testkit.Eventually(t, "the store has failed and no compaction is active", func() bool {
+		return d.cfg.Failure.Err() != nil && activeCompaction.Load() == nil
+	})
 	if err := errors.Join(<-moved, os.Rename(away, dir)); err != nil {
 		t.Fatal(err)
 	}

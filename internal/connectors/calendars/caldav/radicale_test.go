@@ -1,3 +1,5 @@
+//go:build integration
+
 package caldav
 
 import (
@@ -10,19 +12,15 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"rollcall/client"
-	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars/calendartest"
 	"rollcall/internal/testkit"
 )
-
-var base = calendartest.Base()
 
 // rights lets the service account read everything, and each person write their own calendars.
 const rights = `[service]
@@ -47,18 +45,8 @@ type radicale struct {
 	client           *http.Client
 }
 
-func writeFile(t *testing.T, text string) string {
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 func startRadicale(t *testing.T) *radicale {
-	if _, err := os.Stat("/usr/lib/python3/dist-packages/radicale"); err != nil {
-		testkit.LeaveOut(t, "Debian's python3-radicale is missing: make radicale")
-	}
+	program := testkit.Program(t, "radicale")
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +56,7 @@ func startRadicale(t *testing.T) *radicale {
 	config := fmt.Sprintf("[server]\nhosts = %s\n[auth]\ntype = htpasswd\nhtpasswd_filename = %s\nhtpasswd_encryption = plain\ndelay = 0\n"+
 		"[rights]\ntype = from_file\nfile = %s\n[storage]\nfilesystem_folder = %s\n", free.Addr(), users, writeFile(t, rights), t.TempDir())
 	ctx, cancel := context.WithCancel(context.Background())
-	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "-m", "radicale", "--config", writeFile(t, config))
+	cmd := exec.CommandContext(ctx, program, "--config", writeFile(t, config))
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -76,9 +64,7 @@ func startRadicale(t *testing.T) *radicale {
 	t.Cleanup(func() { cancel(); _ = cmd.Wait() })
 	transport := &http.Transport{DisableKeepAlives: true}
 	s := &radicale{t: t, direct: "http://" + free.Addr().String(), client: &http.Client{Transport: transport}}
-	if !calendartest.Await(func() bool { return s.try("ada", "OPTIONS", "/", "") == nil }) {
-		t.Fatal("radicale does not answer")
-	}
+	testkit.Await(t, func() error { return s.try("ada", "OPTIONS", "/", "") })
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: free.Addr().String()})
 	proxy.Transport = transport
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -117,20 +103,6 @@ func (s *radicale) do(method, path string, events ...string) {
 	}
 }
 
-func newConnector(t *testing.T, pattern string) *Connector {
-	c := Type.New().(*Connector)
-	c.URL, c.User, c.PasswordFile = pattern, "rollcall", connectors.SecretFile(writeFile(t, calendartest.Secret+"\n"))
-	if err := c.Check(); err != nil {
-		t.Fatal(err)
-	}
-	c.Interval = 100 * time.Millisecond
-	return c
-}
-
-func person(login string) client.Person {
-	return client.Person{User: login, Mail: login + "@example.com", Account: &client.Account{Login: login, Addresses: []string{login + "@example.org"}}}
-}
-
 func TestRadicale(t *testing.T) {
 	t.Parallel()
 	s := startRadicale(t)
@@ -156,7 +128,7 @@ func TestRadicale(t *testing.T) {
 	r.AwaitProblem("nobody", "none")
 
 	events, requests := s.events.Load(), s.requests.Load()
-	calendartest.Await(func() bool { return s.requests.Load() > requests+6 })
+	testkit.Eventually(t, "the calendars are asked for again", func() bool { return s.requests.Load() > requests+6 })
 	if n := s.events.Load() - events; n != 0 {
 		t.Errorf("unchanged calendars were queried %d times", n)
 	}

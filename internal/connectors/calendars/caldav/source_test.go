@@ -15,6 +15,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/internal/testkit"
 )
 
 // The answers in this file have what radicale lacks: principals apart from homes, sharing, and sync tokens without ctags.
@@ -114,7 +115,7 @@ func TestARefusedPasswordIsNamedAndNotTriedAgainAtOnce(t *testing.T) {
 	r := calendartest.Start(t, base, c.Run)
 	r.People <- []client.Person{person("ada"), person("bert"), person("cleo"), person("dan"), person("eve")}
 	r.AwaitProblem("eve", "401")
-	calendartest.Await(func() bool { return r.Env.Status.Snapshot().Failure != "" })
+	testkit.Eventually(t, "the connector reports a failure", func() bool { return r.Env.Status.Snapshot().Failure != "" })
 	if failure := r.Env.Status.Snapshot().Failure; !strings.Contains(failure, "refuses the connector's account") || refused.Load() != 3 {
 		t.Errorf("%d failed sign-ins, and the failure %q", refused.Load(), failure)
 	}

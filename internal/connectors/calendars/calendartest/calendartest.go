@@ -21,7 +21,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/internal/connectors"
-	"rollcall/internal/pause"
+	"rollcall/internal/testkit"
 )
 
 // Secret is the text that tests put in titles, attendees, links and passwords. A Rig fails its test if the text reaches
@@ -181,31 +181,18 @@ func (r *Rig) Problem(user string) string {
 // AwaitCalendar waits until Calendar returns want.
 func (r *Rig) AwaitCalendar(id, want string) {
 	r.t.Helper()
-	if !Await(func() bool { return r.Calendar(id) == want }) {
-		r.t.Fatalf("the calendar of %s is %q, want %q; status: %v", id, r.Calendar(id), want, r.Env.Status.Snapshot())
-	}
+	testkit.Await(r.t, func() error {
+		if got := r.Calendar(id); got != want {
+			return fmt.Errorf("the calendar of %s is %q, want %q; status: %v", id, got, want, r.Env.Status.Snapshot())
+		}
+		return nil
+	})
 }
 
 // AwaitProblem waits until the result of Problem contains want.
 func (r *Rig) AwaitProblem(user, want string) {
 	r.t.Helper()
-	if !Await(func() bool { return strings.Contains(r.Problem(user), want) }) {
-		r.t.Fatalf("the problem of %s is %q, want %q", user, r.Problem(user), want)
-	}
-}
-
-const awaitTime = time.Minute
-
-// Await reports whether a condition becomes true within a minute.
-func Await(holds func() bool) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), awaitTime)
-	defer cancel()
-	for !holds() {
-		if pause.For(ctx, 10*time.Millisecond) != nil {
-			return false
-		}
-	}
-	return true
+	testkit.AwaitText(r.t, func() string { return r.Problem(user) }, want)
 }
 
 // Event returns an iCalendar event that runs between two hours after base. Its title, place and guest contain Secret.

@@ -32,6 +32,7 @@ import (
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/internal/testkit"
 )
 
 // serverVariable makes the test program act as the benchmark's servers, so that their CPU time is not counted.
@@ -195,9 +196,12 @@ func BenchmarkRound(b *testing.B) {
 			go func() { done <- calendars.Run(b.Context(), env, connector.Settings, s, lists, accountOf) }()
 			lists <- list
 			awaitReads := func(n int64) (int64, time.Duration) {
-				for s.reads.Load() < n {
-					time.Sleep(10 * time.Millisecond)
-				}
+				testkit.Must(b, testkit.Poll(time.Hour, func() error {
+					if got := s.reads.Load(); got < n {
+						return fmt.Errorf("%d of %d reads", got, n)
+					}
+					return nil
+				}))
 				return s.reads.Load(), usedCPU()
 			}
 			time.Sleep(connector.Interval) // All first reads are due within this time, and go before later reads.

@@ -16,6 +16,7 @@ import (
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/calendars/calendartest"
 	"rollcall/internal/connectors/ical"
+	"rollcall/internal/testkit"
 )
 
 const secretPath = "/private-" + calendartest.Secret + "/basic.ics?token=" + calendartest.Secret
@@ -105,7 +106,7 @@ func TestConditionalRequests(t *testing.T) {
 		h := newHost(t, version(1))
 		r := start(t, h.URL+secretPath)
 		r.AwaitCalendar("ada/link-1", "Meeting 0..1")
-		calendartest.Await(func() bool { return h.requests.Load() > 4 })
+		testkit.Eventually(t, "the calendar is asked for again", func() bool { return h.requests.Load() > 4 })
 		h.serve(version(2))
 		r.AwaitCalendar("ada/link-1", "Meeting 0..2")
 		if downloads.Load() != 2 || r.Publishes() != 2 || r.Problem("ada") != "none" {

@@ -18,6 +18,7 @@ import (
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -65,12 +66,14 @@ func TestTwoConnectorsAndANode(t *testing.T) {
 	await := func(want presence.Activity) {
 		t.Helper()
 		var e client.Explanation
-		if !calendartest.Await(func() bool {
-			time.Sleep(100 * time.Millisecond)
-			e, err = alice.Explain(t.Context(), client.ExplainOptions{})
-			return e.Presence.Activity == want
-		}) || strings.Contains(fmt.Sprint(e), calendartest.Secret) {
-			t.Fatalf("want %v, got %+v, %v", want, e, err)
+		testkit.Await(t, func() (err error) {
+			if e, err = alice.Explain(t.Context(), client.ExplainOptions{}); err == nil && e.Presence.Activity != want {
+				err = fmt.Errorf("got %+v, want %v", e, want)
+			}
+			return err
+		})
+		if strings.Contains(fmt.Sprint(e), calendartest.Secret) {
+			t.Fatalf("the explanation has the calendar's text: %+v", e)
 		}
 	}
 	await(presence.ActInAMeeting)

@@ -17,7 +17,6 @@ import (
 	"text/template"
 	"time"
 
-	"rollcall/internal/pause"
 	"rollcall/internal/testkit"
 )
 
@@ -28,8 +27,6 @@ const (
 	Unknown  = "404"          // an extension that the server does not know
 	Party    = "secretcaller" // the other party of every call; it is also part of the Call-ID
 )
-
-const patience = 60 * time.Second
 
 //go:embed kamailio.cfg caller.xml callee.xml
 var files embed.FS
@@ -46,10 +43,10 @@ type Server struct {
 // Start runs a server.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	s := &Server{t: t, root: unpacked(t), dir: t.TempDir()}
+	s := &Server{t: t, root: testkit.Root(t) + "/bin/kamailio", dir: t.TempDir()}
 	s.Addr, s.PasswordFile = "127.0.0.1:"+s.freePort(), s.dir+"/password"
-	s.must(os.CopyFS(s.dir, files))
-	s.must(os.WriteFile(s.PasswordFile, []byte(Password+"\r\n"), 0o600))
+	testkit.Must(s.t, os.CopyFS(s.dir, files))
+	testkit.Must(s.t, os.WriteFile(s.PasswordFile, []byte(Password+"\r\n"), 0o600))
 	t.Cleanup(s.Stop)
 	s.Restart()
 	return s
@@ -59,17 +56,17 @@ func Start(t testing.TB) *Server {
 func (s *Server) Restart() {
 	s.t.Helper()
 	s.Stop()
-	dir := s.t.TempDir()
-	s.must(os.CopyFS(dir+"/tables", os.DirFS(s.root+"/usr/share/kamailio/dbtext/kamailio")))
+	program, dir := testkit.Program(s.t, "kamailio"), s.t.TempDir()
+	testkit.Must(s.t, os.CopyFS(dir+"/tables", os.DirFS(s.root+"/usr/share/kamailio/dbtext/kamailio")))
 	var config strings.Builder
-	s.must(template.Must(template.ParseFS(files, "kamailio.cfg")).Execute(&config, map[string]string{
+	testkit.Must(s.t, template.Must(template.ParseFS(files, "kamailio.cfg")).Execute(&config, map[string]string{
 		"Addr": s.Addr, "Tables": dir + "/tables", "Password": Password, "Unknown": Unknown,
 	}))
-	s.must(os.WriteFile(dir+"/kamailio.cfg", []byte(config.String()), 0o600))
+	testkit.Must(s.t, os.WriteFile(dir+"/kamailio.cfg", []byte(config.String()), 0o600))
 	modules, _ := filepath.Glob(s.root + "/usr/lib/*/kamailio/modules") // the pattern is valid
-	s.process = s.command("usr/sbin/kamailio", "-f", dir+"/kamailio.cfg", "-L", strings.Join(modules, ":"), "-DD", "-E", "-Y", dir, "-m", "128")
-	s.must(s.process.Start())
-	s.await("Kamailio answers", s.answers)
+	s.process = s.command(program, "-f", dir+"/kamailio.cfg", "-L", strings.Join(modules, ":"), "-DD", "-E", "-Y", dir, "-m", "128")
+	testkit.Must(s.t, s.process.Start())
+	testkit.Eventually(s.t, "Kamailio answers", s.answers)
 }
 
 // Stop ends the server, which tells its subscribers nothing.
@@ -83,10 +80,10 @@ func (s *Server) Stop() {
 
 func (s *Server) answers() bool {
 	conn, err := net.Dial("udp", s.Addr)
-	s.must(err)
+	testkit.Must(s.t, err)
 	defer func() { _ = conn.Close() }()
 	_, _ = conn.Write(request("OPTIONS", rand.Text(), conn.LocalAddr())) // a failure shows in the read
-	s.must(conn.SetDeadline(time.Now().Add(time.Second)))
+	testkit.Must(s.t, conn.SetDeadline(time.Now().Add(time.Second)))
 	_, err = conn.Read(make([]byte, 2048))
 	return err == nil
 }
@@ -126,24 +123,24 @@ func (c *Call) HangUp() {
 // signal sends the MESSAGE that a phone's scenario waits for.
 func (c *Call) signal(port string) {
 	conn, err := net.Dial("udp", "127.0.0.1:"+port)
-	c.s.must(err)
+	testkit.Must(c.s.t, err)
 	_, err = conn.Write(request("MESSAGE", c.id, conn.LocalAddr()))
-	c.s.must(err)
-	c.s.must(conn.Close())
+	testkit.Must(c.s.t, err)
+	testkit.Must(c.s.t, conn.Close())
 }
 
 func (c *Call) await(event string) {
-	c.s.await("the caller logs "+event, func() bool {
+	testkit.Eventually(c.s.t, "the caller logs "+event, func() bool {
 		log, _ := os.ReadFile(c.log) // sipp may not have created it yet
 		return strings.Contains(string(log), event)
 	})
 }
 
 func (s *Server) phone(scenario, port string, args ...string) {
-	cmd := s.command("usr/bin/sipp", append([]string{
+	cmd := s.command(testkit.Program(s.t, "sipp"), append([]string{
 		"-sf", scenario, "-i", "127.0.0.1", "-bind_local", "-p", port, "-ci", "127.0.0.1", "-cp", s.freePort(), "-m", "1", "-nostdin",
 	}, args...)...)
-	s.must(cmd.Start())
+	testkit.Must(s.t, cmd.Start())
 	s.t.Cleanup(func() {
 		_ = cmd.Process.Kill() // it has exited if the call has ended
 		_ = cmd.Wait()
@@ -151,54 +148,20 @@ func (s *Server) phone(scenario, port string, args ...string) {
 }
 
 func (s *Server) command(program string, args ...string) *exec.Cmd {
-	var libraries []string
-	for _, pattern := range []string{"/lib/*-linux-*", "/usr/lib/*-linux-*", "/usr/lib/*-linux-*/kamailio"} {
-		found, _ := filepath.Glob(s.root + pattern) // the pattern is valid
-		libraries = append(libraries, found...)
-	}
-	cmd := exec.Command(filepath.Join(s.root, program), args...)
-	cmd.Dir, cmd.Env, cmd.Stderr = s.dir, []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}, s.t.Output()
+	cmd := exec.Command(program, args...)
+	cmd.Dir, cmd.Stderr = s.dir, s.t.Output()
 	return cmd
 }
 
 // freePort returns a port that is free for both UDP and TCP.
 func (s *Server) freePort() (port string) {
-	s.await("a port is free", func() bool {
+	testkit.Eventually(s.t, "a port is free", func() bool {
 		tcp, err := net.Listen("tcp", "127.0.0.1:0")
-		s.must(err)
+		testkit.Must(s.t, err)
 		defer func() { _ = tcp.Close() }()
 		port = strconv.Itoa(tcp.Addr().(*net.TCPAddr).Port)
 		udp, err := net.ListenPacket("udp", tcp.Addr().String())
 		return err == nil && udp.Close() == nil
 	})
 	return port
-}
-
-func (s *Server) await(what string, holds func() bool) {
-	s.t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); s.must(pause.For(s.t.Context(), 5*time.Millisecond)) {
-		if time.Now().After(deadline) {
-			s.t.Fatal("timed out waiting until " + what)
-		}
-	}
-}
-
-func (s *Server) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-// unpacked returns the folder bin/kamailio of the repository.
-func unpacked(t testing.TB) string {
-	for up := "."; len(up) < 20; up += "/.." {
-		if root, err := filepath.Abs(up + "/bin/kamailio"); err == nil {
-			if _, err := os.Stat(root); err == nil {
-				return root
-			}
-		}
-	}
-	testkit.LeaveOut(t, "Kamailio is missing: make bin/kamailio")
-	return ""
 }
