@@ -2,6 +2,7 @@ version: "2"
 
 run:
   allow-serial-runners: true # waits for the linter of another clone, where it would fail
+  build-tags: [integration, long]
 
 linters:
   default: none
@@ -64,7 +65,7 @@ linters:
             rollcall/internal/rawsocket, rollcall/internal/recent, rollcall/internal/spelling, rollcall/persistence]
         # Connectors and the agent reach a node only through the public API and the Go SDK.
         connectors:
-          files: ["${base-path}/internal/{connectors,agent}/**", "!${base-path}/internal/connectors/sip/siptest/**", "!${base-path}/internal/agent/desktoptest/**", "!$test"]
+          files: ["${base-path}/internal/{connectors,agent}/**", "!${base-path}/internal/connectors/sip/siptest/**", "!${base-path}/internal/agent/desktoptest/**", "!${base-path}/internal/connectors/calendars/calendartest/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/client, rollcall/limit, rollcall/saved, rollcall/presence, rollcall/messages, rollcall/panics,
@@ -94,7 +95,7 @@ linters:
             - {pkg: rollcall/cmd, desc: imports only point down}
             - {pkg: rollcall/test, desc: imports only point down}
         protocols:
-          files: ["${base-path}/gateway/*/**", "${base-path}/web/**", "${base-path}/internal/**", "!${base-path}/gateway/gatewaytest/**", "!${base-path}/internal/{admin,agent,connectors,node}/**", "!$test"]
+          files: ["${base-path}/gateway/*/**", "${base-path}/web/**", "${base-path}/internal/**", "!${base-path}/gateway/gatewaytest/**", "!${base-path}/internal/{admin,agent,connectors,node,testkit}/**", "!$test"]
           deny:
             - {pkg: rollcall/gateway$, desc: imports only point down}
             - {pkg: rollcall/internal/admin, desc: imports only point down}
@@ -143,10 +144,10 @@ linters:
           files: [$all, "!${base-path}/{actors,cluster,cmd}/**", "!$test"]
           deny: [{pkg: github.com/asynkron/protoactor-go}]
         http:
-          files: [$all, "!${base-path}/{gateway,internal/admin,internal/agent,internal/connectors,internal/company,internal/node,internal/outbound,internal/scim,internal/signin,internal/unread,client,web,load,cmd,test}/**", "!$test"]
+          files: [$all, "!${base-path}/{gateway,internal/admin,internal/agent,internal/connectors,internal/company,internal/node,internal/outbound,internal/scim,internal/signin,internal/testkit,internal/unread,client,web,load,cmd,test}/**", "!$test"]
           deny: [{pkg: net/http}]
         command-line:
-          files: [$all, "!${base-path}/{cmd,load/view}/**", "!$test"]
+          files: [$all, "!${base-path}/{cmd,load/view,internal/testkit}/**", "!$test"]
           deny: [{pkg: github.com/alecthomas/kong}, {pkg: github.com/charmbracelet}]
         yaml:
           files: [$all, "!${base-path}/{cmd,load/scenario}/**", "!$test"]
@@ -223,7 +224,7 @@ linters:
       - path: (^cmd/|apicheck/|licenses/)
         text: only the programs under cmd print
         linters: [forbidigo]
-      - path: (_test\.go|^actors/testnet/.*)$ # the network of tests, in virtual time
+      - path: _test\.go$
         text: only the programs under cmd print|wait for a condition
         linters: [forbidigo]
       # Answers read from a raw connection: closing the connection is all there is.
