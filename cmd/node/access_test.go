@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alecthomas/kong"
+	"rollcall/internal/testkit/nodetest/fromflags"
 )
 
 func TestDemoTokenComesFromTheFirstServerThatAnswers(t *testing.T) {
@@ -37,8 +37,8 @@ func TestDemoTokenComesFromTheFirstServerThatAnswers(t *testing.T) {
 
 // publish and watch fall back to the second server when the first is down.
 func TestCommandsFailOverToTheNextServer(t *testing.T) {
-	m := program(t, t.TempDir(), "127.0.0.1:0")
-	defer stopped(t, m)
+	t.Parallel()
+	m := fromflags.Start(t)
 	servers := []string{"http://127.0.0.1:1", m.URL}
 	w := watching(t, &Watch{Access: Access{Server: servers, User: "bob"}, Users: []string{"alice"}})
 	w.until("alice Offline")
@@ -58,10 +58,6 @@ func TestCommandsFailOverToTheNextServer(t *testing.T) {
 func access(t *testing.T, args ...string) (Access, error) {
 	t.Helper()
 	var c commands
-	k, err := kong.New(&c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = k.Parse(append([]string{"watch", "alice"}, args...))
+	_, err := parseCommand(&c, append([]string{"watch", "alice"}, args...)...)
 	return c.Watch.Access, err
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,8 @@ import (
 
 	"rollcall/gateway/explain"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest/fromflags"
 	"rollcall/presence"
 )
 
@@ -39,6 +40,8 @@ func (o operated) available(token, endpoint string) *websocket.Conn {
 }
 
 func TestExplainNamesWhatEndedAConnection(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	ends := func(login, endpoint, want string) {
@@ -82,6 +85,8 @@ func TestExplainNamesWhatEndedAConnection(t *testing.T) {
 }
 
 func TestTopShowsNames(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	key := one.newKey("Lobby --scope read")
@@ -120,6 +125,7 @@ func userArguments(n *kong.Node) (found []string) {
 }
 
 func TestEveryCommandTakesAUserInTheSameForms(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNamed(t)
 	alice, bob := n.token(aliceAddress), n.token("bob@example.com")
@@ -193,10 +199,15 @@ func TestEveryCommandTakesAUserInTheSameForms(t *testing.T) {
 	}
 }
 
-// firstLine runs the program until it has printed one line on standard output, and returns that line.
+// firstLine returns the first line that a command prints on standard output.
 func (n namedNode) firstLine(args []string) string {
+	if args[0] != "watch" {
+		_, out := n.run(args...)
+		line, _, _ := strings.Cut(out, "\n")
+		return line
+	}
 	c := node(n.t, args...)
-	c.Env, c.Stderr = append(c.Env, "ROLLCALL_ADMIN="+n.admin), os.Stderr
+	c.Stderr = n.t.Output()
 	out, err := c.StdoutPipe()
 	if err == nil {
 		err = c.Start()
@@ -205,7 +216,7 @@ func (n namedNode) firstLine(args []string) string {
 		n.t.Fatal(err)
 	}
 	line, _ := bufio.NewReader(out).ReadString('\n') // an error leaves the line empty
-	_, _ = c.Process.Kill(), c.Wait()                // only watch is still running
+	_, _ = c.Process.Kill(), c.Wait()                // watch does not end by itself
 	return line
 }
 
@@ -226,12 +237,13 @@ func TestDemoUsersAreNamedInAnyCaseAndWithTheirTenant(t *testing.T) {
 }
 
 func TestResetDataLogsWhereTheStoreIs(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for _, want := range []string{"found no store", "has moved the store aside"} {
 		t.Run(want, func(t *testing.T) {
-			_, log := loggingNode(t, dir, "--reset-data")
+			m := fromflags.Start(t, "--data="+dir+"/data", "--reset-data")
 			aside, _ := filepath.Glob(filepath.Join(dir, "data.broken-*"))
-			wantParts(t, log(), append(aside, want)...)
+			wantParts(t, m.Log.String(), append(aside, want)...)
 		})
 	}
 }

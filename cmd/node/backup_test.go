@@ -13,45 +13,19 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"filippo.io/age"
-	"github.com/alecthomas/kong"
 
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/backupcmd"
 	"rollcall/cmd/node/internal/backupfile"
-	"rollcall/cmd/serve"
 	"rollcall/internal/admin"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
+	"rollcall/internal/testkit/nodetest/fromflags"
 )
-
-// parsed parses a command line.
-func parsed(t *testing.T, args ...string) (*commands, error) {
-	t.Helper()
-	var c commands
-	k, err := kong.New(&c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = k.Parse(args)
-	return &c, err
-}
-
-// alone starts a standalone node with an admin listener.
-func alone(t *testing.T, data string) *serve.Main {
-	t.Helper()
-	c, err := parsed(t, "serve", "--listen=127.0.0.1:0", "--admin-listen=127.0.0.1:0", "--no-fsync", "--data="+data)
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := serve.Start(t.Context(), &c.Serve, t.Output())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
 
 // backedUp runs the backup command, which must succeed, and returns its messages.
 func backedUp(t *testing.T, b Backup) string {
@@ -78,8 +52,9 @@ func findings(t *testing.T, c Check, want error) (f Findings) {
 }
 
 func TestBackupCheckRestore(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
-	m := alone(t, filepath.Join(dir, "store"))
+	m := fromflags.Start(t, "--data="+filepath.Join(dir, "store"))
 	if _, err := run(t, &Publish{Access: Access{Server: []string{m.URL}, User: "alice"}, Availability: "Busy"}); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +69,7 @@ func TestBackupCheckRestore(t *testing.T) {
 	if len(f.Stores) != 1 || f.Stores[0].Report.Users != 1 || f.Compare == nil || f.Compare.Alone != 4096 || f.Wrong {
 		t.Errorf("findings %+v", f)
 	}
-	stopped(t, m)
+	m.Stop(t)
 	backedUp(t, Backup{Data: filepath.Join(dir, "store"), Output: cold})
 	f = findings(t, Check{Data: filepath.Join(dir, "store")}, nil)
 	if len(f.Stores) != 1 || f.Stores[0].Report.Users != 1 || f.Wrong {
@@ -109,42 +84,42 @@ func TestBackupCheckRestore(t *testing.T) {
 	if !strings.Contains(said.String(), restored+": 1 users, 0 policies, verified") {
 		t.Errorf("it said %q", &said)
 	}
-	m = alone(t, restored)
-	defer stopped(t, m)
+	m = fromflags.Start(t, "--data="+restored)
 	w := watching(t, &Watch{Access: Access{Server: []string{m.URL}, User: "bob"}, Users: []string{"alice"}})
 	w.until("alice Busy/Busy")
 }
 
 func TestBackupOfACluster(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	one := joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
-	two := joined(t, dir, "n2", "--join="+one.gossip)
+	two := joined(t, dir, "n2", "--join="+one.Gossip)
 	views := settled(t, one, two)
-	published(t, one, two, strings.TrimSpace(tool(t, "token", "--server", one.url, "--user", "alice")))
+	published(t, one, two, nodetest.Token(t, one.URL, "alice"))
 	name := filepath.Join(dir, "backup")
-	err := (&Backup{Admin: []string{one.admin, one.admin}, Output: name}).run(t.Context(), io.Discard, io.Discard)
+	err := (&Backup{Admin: []string{one.Admin, one.Admin}, Output: name}).run(t.Context(), io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "are the same node") {
 		t.Errorf("one node twice: %v", err)
 	}
-	said := backedUp(t, Backup{Admin: []string{one.admin, two.admin}, All: true, Output: name})
+	said := backedUp(t, Backup{Admin: []string{one.Admin, two.Admin}, All: true, Output: name})
 	if !strings.Contains(said, views[0].Self+": 1 users") || !strings.Contains(said, views[1].Self+": ") {
 		t.Errorf("it said %q", said)
 	}
-	f := findings(t, Check{Admin: []string{one.admin, two.admin}}, nil)
+	f := findings(t, Check{Admin: []string{one.Admin, two.Admin}}, nil)
 	if len(f.Stores) != 2 || f.Compare.Compared != 4096 || f.Compare.Partly != 0 || f.Wrong {
 		t.Errorf("findings %+v, %+v", f.Stores, f.Compare)
 	}
-	text := tool(t, "check", "--quick", "--admin", one.admin, "--admin", two.admin)
+	text := exits(t, 0, "", "check", "--quick", "--admin", one.Admin, "--admin", two.Admin)
 	if !strings.Contains(text, "4096 shards compared") || !strings.Contains(text, "nothing is wrong") {
 		t.Errorf("check says\n%s", text)
 	}
-	one.end(t, syscall.SIGKILL)
-	two.end(t, syscall.SIGKILL)
+	one.Kill()
+	two.Kill()
 
-	tool(t, "restore", "--data", filepath.Join(dir, "n4"), "--cluster", "rollcall", name)
+	exits(t, 0, "verified", "restore", "--data", filepath.Join(dir, "n4"), "--cluster", "rollcall", name)
 	four := joined(t, dir, "n4", "--gossip-listen=127.0.0.1:0")
-	token := strings.TrimSpace(tool(t, "token", "--server", four.url, "--user", "alice"))
-	status, body := request(t, http.MethodGet, four.url+"/v1/presence?user="+aliceID, token, "")
+	token := nodetest.Token(t, four.URL, "alice")
+	status, body := request(t, http.MethodGet, four.URL+"/v1/presence?user="+aliceID, token, "")
 	if status != http.StatusOK || !strings.Contains(body, `"activity":"InACall"`) {
 		t.Errorf("after the restore: %d %s", status, body)
 	}
@@ -197,9 +172,9 @@ func TestBackupErrorsSuggestAFix(t *testing.T) {
 		"backup without a name": {[]string{"backup"}, "--output"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			text, err := node(t, tt.args...).CombinedOutput()
-			if err == nil || !strings.Contains(string(text), tt.says) {
-				t.Errorf("%v: %s, want %q", err, text, tt.says)
+			t.Setenv("ROLLCALL_ADMIN", half.URL) // if a mistake is accepted, the command reaches no other node
+			if err := execute(t.Context(), t.Output(), tt.args...); err == nil || !strings.Contains(err.Error(), tt.says) {
+				t.Errorf("%v, want %q", err, tt.says)
 			}
 			if left, _ := filepath.Glob(out + "*"); len(left) > 0 {
 				t.Errorf("it left %q", left)
@@ -209,9 +184,10 @@ func TestBackupErrorsSuggestAFix(t *testing.T) {
 }
 
 func TestBackupAndRestoreCountPeopleAndKeys(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	store, early, late := filepath.Join(dir, "store"), filepath.Join(dir, "early"), filepath.Join(dir, "late")
-	m := alone(t, store)
+	m := fromflags.Start(t, "--data="+store)
 	operator := func(method, path, body string) {
 		t.Helper()
 		if status, answer := request(t, method, m.Admin+"/admin/v1/"+path, "", body); status != http.StatusOK {
@@ -226,7 +202,7 @@ func TestBackupAndRestoreCountPeopleAndKeys(t *testing.T) {
 	}
 	operator("DELETE", "directory/people?user=bo@example.com", "")
 	operator("DELETE", "keys?key=two", "")
-	stopped(t, m)
+	m.Stop(t)
 	const left = "policies, 1 person in the directory, 1 API key, "
 	if said := backedUp(t, Backup{Data: store, Output: late}); !strings.Contains(said, left) {
 		t.Errorf("of a data directory it said %q", said)
@@ -240,27 +216,28 @@ func TestBackupAndRestoreCountPeopleAndKeys(t *testing.T) {
 
 // lastBackup returns the line of the member's metric for the last good backup.
 func (m *member) lastBackup(t *testing.T) string {
-	_, text := request(t, "GET", m.admin+"/metrics", "", "")
+	_, text := request(t, "GET", m.Admin+"/metrics", "", "")
 	return regexp.MustCompile(`(?m)^rollcall_backup_last_success_timestamp_seconds .*`).FindString(text)
 }
 
 // awaitDead waits until the member lists the given number of members as dead.
 func (m *member) awaitDead(t *testing.T, dead int) {
-	m.awaitText(t, func() string {
-		_, text := request(t, "GET", m.admin+"/admin/v1/cluster", "", "")
+	awaitText(t, func() string {
+		_, text := request(t, "GET", m.Admin+"/admin/v1/cluster", "", "")
 		return fmt.Sprint(strings.Count(text, `"state":"dead"`))
 	}, fmt.Sprintf("^%d$", dead))
 }
 
 func TestScheduledBackupsThroughOneNodeWhileOthersDie(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	one := joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
-	two := joined(t, dir, "n2", "--join="+one.gossip)
+	two := joined(t, dir, "n2", "--join="+one.Gossip)
 	settled(t, one, two)
-	published(t, one, two, strings.TrimSpace(tool(t, "token", "--server", one.url, "--user", "alice")))
+	published(t, one, two, nodetest.Token(t, one.URL, "alice"))
 	key, _ := age.GenerateX25519Identity()
 	identity, backups := saveIn(t, dir, "key", "\ufeff# a comment\r\n"+key.String()+" \r\n"), filepath.Join(dir, "backups")
-	scheduled := Backup{Admin: []string{one.admin}, Dir: backups, Keep: 1, Recipient: []string{key.Recipient().String()}}
+	scheduled := Backup{Admin: []string{one.Admin}, Dir: backups, Keep: 1, Recipient: []string{key.Recipient().String()}}
 	none := one.lastBackup(t)
 	if said := backedUp(t, scheduled); strings.Count(said, ": 1 users") != 2 || !strings.Contains(said, "the backup is complete\n") {
 		t.Errorf("it said %q", said)
@@ -271,29 +248,29 @@ func TestScheduledBackupsThroughOneNodeWhileOthersDie(t *testing.T) {
 	if first == none {
 		t.Errorf("after a backup the other node has %q", first)
 	}
-	three := joined(t, dir, "n3", "--join="+one.gossip)
+	three := joined(t, dir, "n3", "--join="+one.Gossip)
 	settled(t, one, two, three)
-	three.awaitText(t, func() string { return three.lastBackup(t) }, regexp.QuoteMeta(first))
+	awaitText(t, func() string { return three.lastBackup(t) }, regexp.QuoteMeta(first))
 
-	three.end(t, syscall.SIGKILL)
+	three.Kill()
 	one.awaitDead(t, 1)
 	if said := backedUp(t, scheduled); !strings.Contains(said, "complete with one node missing") || !strings.Contains(said, "removed: ") {
 		t.Errorf("with one node dead it said %q", said)
 	}
 	second := one.lastBackup(t)
-	two.end(t, syscall.SIGKILL)
+	two.Kill()
 	one.awaitDead(t, 2)
-	exits(t, 1, "INCOMPLETE", "backup", "--admin", one.admin, "--dir", backups, "--keep=1")
-	exits(t, 0, "INCOMPLETE", "backup", "--admin", one.admin, "--all", "-o", filepath.Join(dir, "rest"))
+	exits(t, 1, "INCOMPLETE", "backup", "--admin", one.Admin, "--dir", backups, "--keep=1")
+	exits(t, 0, "INCOMPLETE", "backup", "--admin", one.Admin, "--all", "-o", filepath.Join(dir, "rest"))
 	exits(t, 0, `Z\.backup\.age is intact: 2 nodes`, "backup", "verify", "--identity", identity, backups)
 
-	one.end(t, syscall.SIGKILL)
+	one.Kill()
 	one = joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
 	if now := one.lastBackup(t); now != second || now == first {
 		t.Errorf("after a restart: %q, want that of the second backup %q, not of the first %q", now, second, first)
 	}
-	one.awaitText(t, func() string {
-		_, text := request(t, "GET", one.admin+"/admin/v1/health", "", "")
+	awaitText(t, func() string {
+		_, text := request(t, "GET", one.Admin+"/admin/v1/health", "", "")
 		return text
 	}, `"lastBackup"`)
 }
@@ -314,6 +291,8 @@ func TestBackupNamesAMemberOfAnOlderRelease(t *testing.T) {
 }
 
 func TestRestoreReadsPipesAndGzip(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	dir := t.TempDir()
 	o := operate(t, "", nil)
 	o.has(o.answer("POST", "/v1/publish", o.User(t, "alice"), `{"source":"note","note":"back at 3"}`), "^200")
@@ -342,6 +321,8 @@ func TestRestoreReadsPipesAndGzip(t *testing.T) {
 }
 
 func TestGoingBackInTimeCanKeepErasuresAndRevocations(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	dir := t.TempDir()
 	data, monday, tuesday := filepath.Join(dir, "data"), filepath.Join(dir, "monday"), filepath.Join(dir, "tuesday")
 	o := operate(t, data, nil)
@@ -399,6 +380,7 @@ func TestGoingBackInTimeCanKeepErasuresAndRevocations(t *testing.T) {
 
 // The directory of a node that died early lacks the later revocation, and the time in the warning must show that.
 func TestReapplyReportsHowRecentItsDataIs(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	died, ran, monday := filepath.Join(dir, "died"), filepath.Join(dir, "ran"), filepath.Join(dir, "monday")
 	revokeAndStop := func(o operated, user string) (before, after time.Time) {

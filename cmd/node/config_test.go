@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 func saveIn(t *testing.T, dir, name, text string) string {
@@ -36,15 +39,17 @@ func exits(t *testing.T, status int, pattern string, args ...string) string {
 	return string(out)
 }
 
-// awaitText polls text until its result matches pattern.
-func (m *member) awaitText(t *testing.T, text func() string, pattern string) {
+// awaitText polls text until its result matches pattern, and returns that result.
+func awaitText(t *testing.T, text func() string, pattern string) (got string) {
 	t.Helper()
-	within(t, m, func() string {
-		if regexp.MustCompile(pattern).MatchString(text()) {
-			return ""
+	wanted := regexp.MustCompile(pattern)
+	testkit.Await(t, func() error {
+		if got = text(); !wanted.MatchString(got) {
+			return fmt.Errorf("want %s in\n%s", pattern, got)
 		}
-		return "nothing matches " + pattern
+		return nil
 	})
+	return got
 }
 
 func TestConfigCheckAndShow(t *testing.T) {
@@ -69,6 +74,7 @@ func TestConfigCheckAndShow(t *testing.T) {
 }
 
 func TestConfigCheckGoesOnAfterAFlagThatCannotBeParsed(t *testing.T) {
+	t.Parallel()
 	file := saveIn(t, t.TempDir(), "c.yaml", "min-copies: 7")
 	out := exits(t, 80, `(?s)--max-sockets: .*"x".*--ack must be.*--lisen.*--drain-timeout: .*--tls-cert: .*c.yaml:1: --min-copies 7`,
 		"config", "check", "--max-sockets=x", "--ack", "9", "--lisen", "y", "--drain-timeout", "soon", "--tls-cert=missing", "--tls-key", file, "--dev", file)
@@ -81,7 +87,7 @@ func TestConfigCheckGoesOnAfterAFlagThatCannotBeParsed(t *testing.T) {
 func TestSIGHUPReloadsAndTheAdminTokenIsRequired(t *testing.T) {
 	dir := t.TempDir()
 	m := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--config", saveIn(t, dir, "c.yaml", ""))
-	target, err := url.Parse(m.admin)
+	target, err := url.Parse(m.Admin)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,10 +104,10 @@ func TestSIGHUPReloadsAndTheAdminTokenIsRequired(t *testing.T) {
 	hangUp := func(file, logged string) {
 		t.Helper()
 		saveIn(t, dir, "c.yaml", file)
-		if err := m.process.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := m.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
-		m.awaitText(t, m.log.String, logged)
+		awaitText(t, m.Log.String, logged)
 	}
 	hangUp("lisen: x", "not reloaded.*c.yaml:1")
 	answers(http.StatusOK, "/admin/v1/digests", "/debug/pprof/cmdline")
@@ -112,7 +118,7 @@ func TestSIGHUPReloadsAndTheAdminTokenIsRequired(t *testing.T) {
 	answers(http.StatusOK, "/metrics", "/livez", "/admin/v1/cluster")
 	answers(http.StatusUnauthorized, "/admin/v1/backup", "/admin/v1/check", "/admin/v1/config", "/debug/pprof/heap", "/admin/v1/tenants/x/policy")
 	exits(t, 1, "give --admin-token-file", "drain", "--admin", afar.URL)
-	exits(t, 0, "nothing new\nneeds a restart: zone", "reload", "--admin", m.admin)
+	exits(t, 0, "nothing new\nneeds a restart: zone", "reload", "--admin", m.Admin)
 	exits(t, 0, "0 users", "backup", "--admin", afar.URL, "--admin-token-file", tokens, "-o", filepath.Join(dir, "backup"))
 	t.Setenv("ROLLCALL_ADMIN_TOKEN", "0123456789/+ABC=")
 	exits(t, 0, `zone: "" +# default`, "config", "show", "--admin", afar.URL)
@@ -156,23 +162,23 @@ func forwardedPort(t *testing.T) (inside, outside string) {
 
 func TestANamedMemberAtAdvertisedAddressesJoinsAndIsForgotten(t *testing.T) {
 	dir := t.TempDir()
-	tool(t, "certs", "--dir", filepath.Join(dir, "secrets"), "n")
+	exits(t, 0, "", "certs", "--dir", filepath.Join(dir, "secrets"), "n")
 	t.Setenv("ROLLCALL_SECRETS", filepath.Join(dir, "secrets", "n"))
 	inside, outside := forwardedPort(t)
 	far := joined(t, dir, "far", "--name=far", "--gossip-listen=:0", "--gossip-advertise=127.0.77.1", "--peer-listen", inside, "--peer-advertise", outside)
-	near := joined(t, dir, "near", "--name=near", "--join", far.gossip)
+	near := joined(t, dir, "near", "--name=near", "--join", far.Gossip)
 	id := settled(t, far, near)[0].Self
 	metrics := func() string {
-		_, text := request(t, http.MethodGet, near.admin+"/metrics", "", "")
+		_, text := request(t, http.MethodGet, near.Admin+"/metrics", "", "")
 		return text
 	}
-	near.awaitText(t, metrics, `(?s)gossip_key_primary\{fingerprint="\w{8}"\} 1.*member_info\{name="far",peer="`+id+`",version="\w`)
-	exits(t, 0, id+".* "+outside+` .* far +\w(?s).*gossip keys of all members: \w{8} encrypts`, "members", "--admin", near.admin)
+	awaitText(t, metrics, `(?s)gossip_key_primary\{fingerprint="\w{8}"\} 1.*member_info\{name="far",peer="`+id+`",version="\w`)
+	exits(t, 0, id+".* "+outside+` .* far +\w(?s).*gossip keys of all members: \w{8} encrypts`, "members", "--admin", near.Admin)
 
-	near.awaitText(t, near.log.String, "new_names=.*far")
-	far.end(t, syscall.SIGKILL)
-	near.awaitText(t, near.log.String, "a member is gone node=near .* member_name=far")
-	near.awaitText(t, metrics, "\nrollcall_gossip_missing 1")
-	exits(t, 0, "forgotten: "+id+` \(far\)`, "forget", "far", "--admin", near.admin)
-	near.awaitText(t, metrics, "\nrollcall_gossip_missing 0")
+	awaitText(t, near.Log.String, "new_names=.*far")
+	far.Kill()
+	awaitText(t, near.Log.String, "a member is gone node=near .* member_name=far")
+	awaitText(t, metrics, "\nrollcall_gossip_missing 1")
+	exits(t, 0, "forgotten: "+id+` \(far\)`, "forget", "far", "--admin", near.Admin)
+	awaitText(t, metrics, "\nrollcall_gossip_missing 0")
 }

@@ -14,15 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alecthomas/kong"
 	"github.com/coder/websocket"
 
-	"rollcall/cluster/topology"
 	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/gateway/graph"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 	"rollcall/persistence"
 )
 
@@ -39,19 +39,13 @@ func operate(t *testing.T, dir string, c *gateway.ClusterConfig) operated {
 	t.Cleanup(cancel)
 	withGraph := func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f}) }
 	o := operated{gatewaytest.Start(t, gatewaytest.Options{Dir: dir, Cluster: c, Graph: withGraph}), t, ctx}
-	o.until(`"ready"`, func() string { return o.answer("GET", "/readyz", "", "") })
+	nodetest.AwaitReady(t, o.URL)
 	return o
 }
 
 func (o operated) until(want string, get func() string) string {
 	o.t.Helper()
-	for ; ; time.Sleep(100 * time.Millisecond) {
-		if got := get(); regexp.MustCompile(want).MatchString(got) {
-			return got
-		} else if o.ctx.Err() != nil {
-			o.t.Fatalf("want %s in\n%s", want, got)
-		}
-	}
+	return awaitText(o.t, get, want)
 }
 
 func (o operated) has(got, want string) {
@@ -63,25 +57,8 @@ func (o operated) has(got, want string) {
 
 // run returns the output of a command, and its error.
 func (o operated) run(line string) string {
-	var c struct {
-		Connections Connections `cmd:""`
-		Disconnect  Disconnect  `cmd:""`
-		Delivery    Delivery    `cmd:""`
-		Devices     Devices     `cmd:""`
-		Revoke      Revoke      `cmd:""`
-		Keys        Keys        `cmd:""`
-		Directory   Directory   `cmd:""`
-	}
-	out := &strings.Builder{}
-	c.Connections.out, c.Disconnect.Filter.out, c.Delivery.out, c.Devices.out, c.Revoke.out = out, out, out, out, out
-	c.Keys.Create.out, c.Keys.List.out, c.Keys.Revoke.out = out, out, out
-	d := &c.Directory
-	d.On.out, d.Off.out, d.Status.out, d.Import.out, d.Export.out, d.Show.out, d.Remove.out = out, out, out, out, out, out, out
-	k, err := kong.Must(&c, kong.BindTo(o.ctx, (*context.Context)(nil))).Parse(append(strings.Fields(line), "--admin", o.Admin))
-	if err == nil {
-		err = k.Run()
-	}
-	if err != nil {
+	var out strings.Builder
+	if err := execute(o.ctx, &out, append(strings.Fields(line), "--admin", o.Admin)...); err != nil {
 		return out.String() + "failed: " + err.Error()
 	}
 	return out.String()
@@ -161,13 +138,11 @@ func (o operated) subscribe(token string) func() string {
 }
 
 func TestOperatorSeesClosesAndRevokesThroughAnyNode(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
-	one := operate(t, "", &gateway.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
+	one := clusterOf(t)
 	one.says("revoke dave --reason left", "Stored on 1 node")
-	m, _ := one.Membership()
-	edge := operate(t, "", &gateway.ClusterConfig{
-		Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{m.Gossip}, Roles: topology.Gateway,
-	})
+	edge := one.joinGateway()
 	edge.says("revoke --list", `dave .* all, until lifted +left\n$`)
 	edge.has(edge.socket("dave", "d")(), "4401")
 
@@ -262,12 +237,10 @@ func revokes(one, edge operated) {
 }
 
 func TestEraseReachesTheEndpointsOfOtherNodes(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
-	one := operate(t, "", &gateway.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
-	m, _ := one.Membership()
-	edge := operate(t, "", &gateway.ClusterConfig{
-		Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{m.Gossip}, Roles: topology.Gateway,
-	})
+	one := clusterOf(t)
+	edge := one.joinGateway()
 	end := edge.socket("bob", "laptop")
 	one.says("devices bob", "watches 1 user")
 	one.run("disconnect bob")

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -19,6 +18,8 @@ import (
 	"rollcall/client"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 	"rollcall/presence"
 )
 
@@ -56,6 +57,8 @@ func (o operated) program(args ...string) string {
 }
 
 func TestACalendarLinkIsASecretOfItsOwnerAndTheConnectors(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	one := clusterOf(t)
 	key := one.newKey("connectors --scope connector")
 	alices := one.addLink("alice", " webcal://calendar.example.com/private-of-alice.ics\n")
@@ -120,6 +123,8 @@ func TestACalendarLinkIsASecretOfItsOwnerAndTheConnectors(t *testing.T) {
 }
 
 func TestAConnectorsStatusIsSeenAtEveryNode(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	one := clusterOf(t)
 	key, link := one.newKey("connectors --scope connector"), one.addLink("alice", "https://calendar.example.com/a.ics")
 	report := client.ConnectorReport{Process: "host:1", Type: "calendar-links", Subject: "calendar", Links: true, People: 1000, ProblemsTag: "1"}
@@ -167,7 +172,9 @@ func TestConfigCheckReadsTheConnectorsThatANodeIgnores(t *testing.T) {
 }
 
 func TestTwoProcessesRunALinkAndOneIsStopped(t *testing.T) {
-	log := &journal{}
+	testkit.Slow(t)
+	t.Parallel()
+	log := nodetest.NewLog(t)
 	o := operated{gatewaytest.Start(t, gatewaytest.Options{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))}), t, nil}
 	var cancel context.CancelFunc
 	o.ctx, cancel = context.WithTimeout(t.Context(), 3*time.Minute)
@@ -191,13 +198,11 @@ func TestTwoProcessesRunALinkAndOneIsStopped(t *testing.T) {
 	dir := t.TempDir()
 	o.must(os.WriteFile(dir+"/key", []byte(o.newKey("connectors --scope connector")+"\n"), 0o600))
 	o.must(os.WriteFile(dir+"/c.yaml", fmt.Appendf(nil, "connectors-server: [%s, %s]\nconnectors:\n- {name: links, type: calendar-links, allow-loopback: true}\n", down.URL, o.URL), 0o600))
-	var twins []*exec.Cmd
+	var twins []*nodetest.Process
+	logs := []*nodetest.Log{log}
 	for _, listen := range []string{"", "127.0.0.1:0"} {
-		c := node(t, "connectors", "--config", dir+"/c.yaml", "--key-file", dir+"/key", "--listen", listen, "--log-level", "debug")
-		c.Stderr = log
-		o.must(c.Start())
-		t.Cleanup(func() { _, _ = c.Process.Kill(), c.Wait() }) // the process has ended already, unless the test has failed
-		twins = append(twins, c)
+		twin, log := nodetest.Background(t, node(t, "connectors", "--config", dir+"/c.yaml", "--key-file", dir+"/key", "--listen", listen, "--log-level", "debug"))
+		twins, logs = append(twins, twin), append(logs, log)
 	}
 	status := func() string { return o.adminGet("/admin/v1/connectors") }
 	o.until(`"state":"ok","people":2,"processes":\[{[^}]*"ok"[^}]*},{[^}]*"ok"[^}]*}\],"problems":\[{[^}]*401[^}]*}\]`, status)
@@ -206,11 +211,11 @@ func TestTwoProcessesRunALinkAndOneIsStopped(t *testing.T) {
 	_, metrics := request(t, "GET", "http://127.0.0.1:"+regexp.MustCompile(`"name":"[^"]*:(\d+)"`).FindStringSubmatch(status())[1]+"/metrics", "", "")
 	o.has(metrics, `rollcall_connector_failing{connector="links"} 0`)
 	for i, state := range []string{"ok", "stopped"} {
-		o.must(errors.Join(twins[i].Process.Signal(syscall.SIGTERM), twins[i].Wait()))
+		o.must(errors.Join(twins[i].Signal(syscall.SIGTERM), twins[i].Wait(testkit.MaxWait)))
 		o.has(status(), `"calendar-links","state":"`+state+`"`)
 		o.has(o.readAlice(alice), "InAMeeting")
 	}
-	if text := log.String() + status(); !strings.Contains(text, "audit: calendar link added") || strings.Contains(text, "private-of") {
+	if text := fmt.Sprint(logs) + status(); !strings.Contains(text, "audit: calendar link added") || strings.Contains(text, "private-of") {
 		t.Errorf("want an audit line, and no link, in\n%s", text)
 	}
 }

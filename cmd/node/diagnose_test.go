@@ -17,7 +17,6 @@ import (
 	"path"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -25,6 +24,7 @@ import (
 
 	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/gateway"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -60,18 +60,18 @@ func TestTopAndDiagnose(t *testing.T) {
 		"--otlp-endpoint=" + issuer, "--grant=Presence.Read if sub=planted-cleo", "--service-account=sub=planted-bot",
 	}
 	one := joined(t, dir, "n1", append(flags, "--name=n1", "--gossip-listen=127.0.0.1:0")...)
-	two := joined(t, dir, "n2", append(flags, "--name=n2", "--join="+one.gossip)...)
+	two := joined(t, dir, "n2", append(flags, "--name=n2", "--join="+one.Gossip)...)
 	settled(t, one, two)
 	plant(t, one, two, sign)
 	checkTop(t, one)
 
 	var files map[string]string
-	within(t, one, func() string { // on a busy machine a node may be late
-		files = diagnosed(t, Diagnose{Admin: []string{one.admin, two.admin}, CPU: time.Second, User: plantedTenant + "/planted-ann"})
+	testkit.Await(t, func() error { // on a busy machine a node may be late
+		files = diagnosed(t, Diagnose{Admin: []string{one.Admin, two.Admin}, CPU: time.Second, User: plantedTenant + "/planted-ann"})
 		if files["explanation.json"] == "" || strings.Contains(files["summary.txt"]+files["top.txt"], "without node") {
-			return "incomplete: " + files["summary.txt"]
+			return errors.New("incomplete: " + files["summary.txt"])
 		}
-		return ""
+		return nil
 	})
 	for _, n := range []string{"n1/", "n2/"} {
 		for name, part := range map[string]string{
@@ -82,14 +82,14 @@ func TestTopAndDiagnose(t *testing.T) {
 		}
 	}
 	wantParts(t, files["top.txt"], "tenant-1/user-1", "tenant-1/application-1", "address-1")
-	wantParts(t, one.log.String(), "planted-audience", "planted-bot", plantedTenant)
+	wantParts(t, one.Log.String(), "planted-audience", "planted-bot", plantedTenant)
 	wantParts(t, files["n1/log.jsonl"], "a token was refused", `"by":"application-`, `"tenant":"tenant-1"`)
 	wantParts(t, files["explanation.json"], "InACall")
 	wantParts(t, files["summary.txt"], "in the clear", "user-1.")
 
-	two.end(t, syscall.SIGKILL)
-	one.awaitText(t, one.log.String, "a member is gone")
-	files = diagnosed(t, Diagnose{Admin: []string{issuer, one.admin}}) // the first URL is not a node
+	two.Kill()
+	awaitText(t, one.Log.String, "a member is gone")
+	files = diagnosed(t, Diagnose{Admin: []string{issuer, one.Admin}}) // the first URL is not a node
 	wantParts(t, files["summary.txt"], "n1", "n2")
 	wantParts(t, files["n1/log.jsonl"], "a member is gone")
 	wantParts(t, files["top.txt"], "on 1 of 2 nodes")
@@ -115,18 +115,18 @@ func plant(t *testing.T, one, two *member, sign func(string) string) {
 		{400, "POST", "/v1/publish", ann, `{"source":"planted"}`},
 		{401, "PUT", "/v1/me/blocks/planted-ben", sign(`"aud":"planted-audience","sub":"planted-cay"`), ""},
 	} {
-		within(t, one, func() string {
-			status, body := request(t, r.method, one.url+r.path, r.token, r.body, "X-Forwarded-For", plantedAddress)
+		testkit.Await(t, func() error {
+			status, body := request(t, r.method, one.URL+r.path, r.token, r.body, "X-Forwarded-For", plantedAddress)
 			if status == http.StatusServiceUnavailable {
-				return body
+				return errors.New(body)
 			} else if status != r.status {
-				t.Fatalf("%s: %d %s\n%s", r.path, status, body, one.log)
+				t.Fatalf("%s: %d %s\n%s", r.path, status, body, one.Log)
 			}
-			return ""
+			return nil
 		})
 	}
-	one.awaitText(t, func() string {
-		_, body := request(t, http.MethodGet, one.url+"/v1/changes?after=start", bot, "")
+	awaitText(t, func() string {
+		_, body := request(t, http.MethodGet, one.URL+"/v1/changes?after=start", bot, "")
 		return body
 	}, "planted note")
 	watchAnn(t, two, sign(person+`"planted-ben"`))
@@ -136,7 +136,7 @@ func watchAnn(t *testing.T, m *member, token string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	c, _, err := websocket.Dial(ctx, m.url+"/v1/stream", nil) //nolint:bodyclose // the socket owns it
+	c, _, err := websocket.Dial(ctx, m.URL+"/v1/stream", nil) //nolint:bodyclose // the socket owns it
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,23 +158,23 @@ func watchAnn(t *testing.T, m *member, token string) {
 // checkTop checks the output of the top command, allowing for repeated requests and batches.
 func checkTop(t *testing.T, m *member) {
 	t.Helper()
-	top := Top{Client: adminapi.Client{Admin: m.admin}, Minutes: 15}
+	top := Top{Client: adminapi.Client{Admin: m.Admin}, Minutes: 15}
 	render := func() string { return fmt.Sprint(top.render(t.Context())) }
 	for _, row := range []string{ // publishes, deliveries, refusals, bytes, fanout, watchers
 		`([3-9]|\d\d+) 0 N N N 1 \S+ planted-ann`, `1 N N N 0 0 \S+ planted-ben`, `([4-9]|\d\d+) N N N N 1 ` + plantedTenant,
 		`([3-9]|\d\d+) N N N 0 1 \S+/planted-app`, `N N \d+ N 0 0 \S+/planted-bot`, `([3-9]|\d\d+) 0 N N 0 0 ` + plantedAddress,
 	} {
-		m.awaitText(t, render, strings.NewReplacer("N", `[1-9]\d*`, " ", " +").Replace(`(?m)^ `+row+`$`))
+		awaitText(t, render, strings.NewReplacer("N", `[1-9]\d*`, " ", " +").Replace(`(?m)^ `+row+`$`))
 	}
 	top.Kind, top.By, top.Limit, top.JSON = "users", "Publishes", 1, true
-	within(t, m, func() string {
+	testkit.Await(t, func() error {
 		var r gateway.TopReport
 		text, err := top.render(t.Context())
 		err = errors.Join(err, json.Unmarshal([]byte(text), &r))
 		if rows := r.Tables["users"].Rows; len(r.Tables) != 1 || len(rows) != 1 || rows[0].Counts["watchers"] != 1 {
-			return fmt.Sprint(text, err)
+			return errors.New(fmt.Sprint(text, err))
 		}
-		return ""
+		return nil
 	})
 	top.Minutes = 16
 	wantParts(t, render(), "from 1 to 15")

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"rollcall/internal/ldapsync"
-	"rollcall/internal/ldapsync/ldaptest"
 )
 
 func TestDirectorySyncSaysWhatItDid(t *testing.T) {
@@ -36,14 +34,4 @@ func TestDirectorySyncSaysWhatItDid(t *testing.T) {
 	if new(DirectorySync).draw(&out, &ldapsync.Report{Warnings: []string{"uid=\x1b[2J"}}); strings.Contains(out.String(), "\x1b") {
 		t.Errorf("an entry's name reaches the terminal unescaped: %q", &out)
 	}
-}
-
-func TestDirectorySyncReadsTheNodesServer(t *testing.T) {
-	server := ldaptest.Start(t, "", fmt.Sprintf("dn: uid=ada,%s\nobjectClass: inetOrgPerson\nuid: ada\ncn: Ada\nsn: L\n", ldaptest.Base))
-	n := startNamed(t, append(server.Flags(), "--ldap-interval=1h")...)
-	n.says("is on.*ok", "directory", "on")
-	n.says(`LDAP lists 1 person and 0 groups.*dry run.*ok`, "directory", "sync", "--dry-run")
-	n.says(`"people":1,.*ok`, "directory", "sync", "--json")
-	n.says("People: 1 active", "directory", "status")
-	n.says("--tenant does not apply.*failed", "directory", "sync", "--tenant=example")
 }

@@ -2,15 +2,14 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -32,6 +31,8 @@ func saveCSV(t testing.TB, text string) string {
 }
 
 func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	const head = "Objekt-ID;Anzeigename;E-Mail;Abteilung;Telefon;Aktiv\n"
@@ -91,36 +92,9 @@ func TestImportThatIsNotAnsweredHasAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-// The guide's commands run as they are printed, with this node's address and tenant.
-func TestCurlCommandsOfTheGuideWork(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		testkit.LeaveOut(t, "curl is not installed: tools/need curl")
-	}
-	guide, err := os.ReadFile("../../docs/organisation.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := startNamed(t)
-	_, key := n.run("keys", "create", "guide", "--scope", "write", "--scope", "policy")
-	_, status := n.run("directory", "status")
-	here := strings.NewReplacer("https://presence.example.com", n.url, "TENANT", regexp.MustCompile(`[0-9a-f-]{36}`).FindString(status))
-	commands := regexp.MustCompile(`(?m)^ *curl (.*\\\n)*.*`).FindAllString(string(guide), -1)
-	if len(commands) == 0 {
-		t.Fatal("the guide has no curl command")
-	}
-	for _, command := range commands {
-		if !strings.Contains(command, "https://presence.example.com") {
-			t.Fatalf("%s does not name the example's address", command)
-		}
-		c := exec.CommandContext(t.Context(), "sh", "-c", here.Replace(command)+" --silent --show-error --fail-with-body --noproxy '*'")
-		c.Env = append(os.Environ(), "KEY="+strings.TrimSpace(key), "key="+strings.TrimSpace(key))
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Errorf("%s: %v: %s", command, err, out)
-		}
-	}
-}
-
 func TestImportTakesTheColumnOfTheIssuersUserClaim(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	n := startNamed(t)
 	n.says("is on.*ok", "directory", "on")
 	n.says(`no column is known to hold the claim "email".*"Name", "Login".*failed`, "directory", "import", saveCSV(t, "Name,Login\nAda,ada\n"))
@@ -135,11 +109,11 @@ func TestImportTakesTheColumnOfTheIssuersUserClaim(t *testing.T) {
 	key = strings.TrimSpace(key)
 	n.answers("^200", key, "POST /v1/publish", `{"user":"ada@example.com","source":"note","note":"Back at 14:00"}`)
 	n.answers("Back at 14:00", n.token("ada@example.com"), "GET /v1/presence?user=ada@example.com", "")
-	within(t, n.member, func() string {
+	testkit.Await(t, func() error {
 		if log := n.log.String(); !strings.Contains(log, "audit: key created") || !strings.Contains(log, keyID(key)) || strings.Contains(log, key) {
-			return "want an audit line with the key's id, and without its secret"
+			return errors.New("want an audit line with the key's id, and without its secret")
 		}
-		return ""
+		return nil
 	})
 }
 

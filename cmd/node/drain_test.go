@@ -20,24 +20,11 @@ import (
 	"rollcall/client"
 	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/shard"
 )
-
-// ended waits for the process to exit by itself.
-func (m *member) ended(t *testing.T) error {
-	t.Helper()
-	done := make(chan error, 1)
-	go func() { done <- m.process.Wait() }()
-	select {
-	case err := <-done:
-		return err
-	case <-time.After(45 * time.Second):
-		t.Fatalf("the process does not end\n%s", m.log)
-		return nil
-	}
-}
 
 // connected returns a connected client of a demo user.
 func connected(t *testing.T, login, server string) *client.Client {
@@ -91,19 +78,15 @@ func observe(t *testing.T, c *client.Client) *seen {
 // occupied publishes for the extra users and returns their versions.
 func occupied(t *testing.T, server string) map[string]presence.Version {
 	t.Helper()
-	token, err := (&Token{Server: server, App: true}).fetch(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	cfg := client.Config{Server: server, Token: client.StaticToken(token)}
+	cfg := client.Config{Server: server, Token: client.StaticToken(nodetest.Token(t, server, "app"))}
 	versions := map[string]presence.Version{}
 	for i := range others {
 		call := client.For{User: stranger(i), Source: client.App{
 			Key: "pbx", Availability: presence.Busy, Activity: presence.ActInACall, Duration: time.Hour,
 		}}
-		if versions[stranger(i)], err = client.Post(t.Context(), cfg, call); err != nil {
-			t.Fatal(err)
-		}
+		version, err := client.Post(t.Context(), cfg, call)
+		testkit.Must(t, err)
+		versions[stranger(i)] = version
 	}
 	return versions
 }
@@ -114,14 +97,14 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 	t.Parallel() // most of it is waiting
 	dir := t.TempDir()
 	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=30s")
-	b := joined(t, dir, "b", "--join="+a.gossip, "--drain-timeout=30s")
+	b := joined(t, dir, "b", "--join="+a.Gossip, "--drain-timeout=30s")
 	settled(t, a, b)
-	alice, bob := connected(t, "alice", a.url), connected(t, "bob", b.url)
+	alice, bob := connected(t, "alice", a.URL), connected(t, "bob", b.URL)
 	before, err := alice.Publish(t.Context(), client.Device{Availability: presence.Busy})
 	if err != nil {
 		t.Fatal(err)
 	}
-	versions := occupied(t, a.url)
+	versions := occupied(t, a.URL)
 	versions[aliceID] = before
 	if err := bob.Watch(t.Context(), slices.Collect(maps.Keys(versions))...); err != nil {
 		t.Fatal(err)
@@ -137,24 +120,24 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 	watch := observe(t, bob)
 	began := time.Now()
 	var out bytes.Buffer
-	if err := (&Drain{Client: adminapi.Client{Admin: a.admin}}).run(t.Context(), &out); err != nil {
-		t.Errorf("drain: %v\n%s", err, a.log)
+	if err := (&Drain{Client: adminapi.Client{Admin: a.Admin}}).run(t.Context(), &out); err != nil {
+		t.Errorf("drain: %v\n%s", err, a.Log)
 	}
 	if !strings.Contains(out.String(), "drained after ") || !strings.Contains(out.String(), "1 clients moved; left: 0 shards, 0 clients\n") {
 		t.Errorf("drain printed %q", &out)
 	}
-	if err := a.ended(t); err != nil {
-		t.Errorf("the drained process ended with %v\n%s", err, a.log)
+	if err := a.Wait(testkit.MaxWait); err != nil {
+		t.Errorf("the drained process ended with %v\n%s", err, a.Log)
 	}
 	t.Logf("drained and ended within %s: %s", time.Since(began), strings.TrimSpace(out.String()))
 	testkit.Eventually(t, "alice is at the other node", func() bool {
 		s := alice.State()
-		return s.Status == client.Connected && s.Server == b.url
+		return s.Status == client.Connected && s.Server == b.URL
 	})
 	if r := b.view(t); r.Shards.Served != shard.Count {
 		t.Errorf("the other node serves %d shards", r.Shards.Served)
 	}
-	<-time.After(17 * time.Second) // longer than the grace period, after which a lost device would show as offline
+	time.Sleep(17 * time.Second) // elapsed time is the subject: after the grace period a lost device would show as offline
 	watch.stop()
 	<-watch.done
 	if len(watch.faults) > 0 {
@@ -165,23 +148,23 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 			t.Errorf("%s is shown as %+v, was %s", user, p, v)
 		}
 	}
-	b.end(t, syscall.SIGTERM) // the last node has nobody to hand its shards to
+	b.Stop(t) // the last node has nobody to hand its shards to
 }
 
 func TestDrainReturnsWhenTheNodeHasEnded(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=30s")
-	b := joined(t, dir, "b", "--join="+a.gossip)
-	settled(t, a, b, joined(t, dir, "c", "--join="+a.gossip))
-	if err := (&Drain{Client: adminapi.Client{Admin: a.admin}}).Run(t.Context()); err != nil {
+	b := joined(t, dir, "b", "--join="+a.Gossip)
+	settled(t, a, b, joined(t, dir, "c", "--join="+a.Gossip))
+	if err := (&Drain{Client: adminapi.Client{Admin: a.Admin}}).Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	store, err := persistence.OpenExisting(persistence.Config{Dir: filepath.Join(dir, "a"), Ballast: -1})
 	if err != nil {
 		t.Fatalf("the node could not start again yet: %v", err)
 	}
-	if err := errors.Join(store.Close(), a.ended(t)); err != nil {
+	if err := errors.Join(store.Close(), a.Wait(testkit.MaxWait)); err != nil {
 		t.Error(err)
 	}
 }
@@ -190,24 +173,24 @@ func TestSecondSignalEndsADrainAtOnce(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=30s")
-	b := joined(t, dir, "b", "--join="+a.gossip, "--drain-timeout=30s")
+	b := joined(t, dir, "b", "--join="+a.Gossip, "--drain-timeout=30s")
 	settled(t, a, b)
 	for _, p := range []struct {
 		m  *member
 		by syscall.Signal
 	}{{b, syscall.SIGSTOP}, {a, syscall.SIGTERM}} { // b counts as alive for a few seconds but accepts no shards
-		if err := p.m.process.Process.Signal(p.by); err != nil {
+		if err := p.m.Signal(p.by); err != nil {
 			t.Fatal(err)
 		}
 	}
 	testkit.Eventually(t, "the drain has begun", func() bool {
-		_, body := request(t, http.MethodGet, a.url+"/readyz", "", "")
+		_, body := request(t, http.MethodGet, a.URL+"/readyz", "", "")
 		return strings.Contains(body, `"draining"`)
 	})
-	if err := a.process.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := a.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	err := a.ended(t)
+	err := a.Wait(testkit.MaxWait)
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
 		t.Errorf("ended with %v, want by the signal", err)
@@ -219,19 +202,19 @@ func TestDrainFailsOnTimeout(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=100ms")
-	b := joined(t, dir, "b", "--join="+a.gossip)
+	b := joined(t, dir, "b", "--join="+a.Gossip)
 	settled(t, a, b)
-	if err := b.process.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := b.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer // drain at once: in a second b is declared dead, and a would have no peer to wait for
-	err := (&Drain{Client: adminapi.Client{Admin: a.admin}}).run(t.Context(), &out)
+	err := (&Drain{Client: adminapi.Client{Admin: a.Admin}}).run(t.Context(), &out)
 	if err == nil || !strings.Contains(out.String(), "not drained after ") || !strings.Contains(err.Error(), "the drain has run out of time: ") {
 		t.Errorf("drain: %v\n%s", err, &out)
 	}
 	var exit *exec.ExitError
-	if err := a.ended(t); !errors.As(err, &exit) || exit.ExitCode() != 1 {
-		t.Errorf("the process ended with %v, want status 1\n%s", err, a.log)
+	if err := a.Wait(testkit.MaxWait); !errors.As(err, &exit) || exit.ExitCode() != 1 {
+		t.Errorf("the process ended with %v, want status 1\n%s", err, a.Log)
 	}
 }
 

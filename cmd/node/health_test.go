@@ -2,8 +2,8 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -20,13 +20,11 @@ import (
 // awaitHealth polls a node's health report until its JSON matches pattern.
 func (m *member) awaitHealth(t *testing.T, pattern string) (r health.Report) {
 	t.Helper()
-	within(t, m, func() string {
-		_, body := request(t, http.MethodGet, m.admin+"/admin/v1/health", "", "")
-		if !regexp.MustCompile(pattern).MatchString(body) || json.Unmarshal([]byte(body), &r) != nil {
-			return "nothing matches " + pattern + " in " + body
-		}
-		return ""
-	})
+	body := awaitText(t, func() string {
+		_, body := request(t, http.MethodGet, m.Admin+"/admin/v1/health", "", "")
+		return body
+	}, pattern)
+	testkit.Must(t, json.Unmarshal([]byte(body), &r))
 	return r
 }
 
@@ -41,7 +39,7 @@ func threeNodes(t *testing.T) (nodes []*member, start func(name string, seed *me
 	start = func(name string, seed *member) *member {
 		args := []string{"--name=" + name, "--expect=2", "--gossip-listen=127.0.0.1:0"}
 		if seed != nil {
-			args = append(args, "--join="+seed.gossip)
+			args = append(args, "--join="+seed.Gossip)
 		}
 		return joined(t, dir, name, args...)
 	}
@@ -57,7 +55,7 @@ func TestHealthFollowsTheLossOfNodes(t *testing.T) {
 	t.Parallel()
 	nodes, start := threeNodes(t)
 	n1, n2, n3 := nodes[0], nodes[1], nodes[2]
-	alice, bob := connected(t, "alice", n1.url), connected(t, "bob", n1.url)
+	alice, bob := connected(t, "alice", n1.URL), connected(t, "bob", n1.URL)
 	if err := bob.Watch(t.Context(), aliceID); err != nil {
 		t.Fatal(err)
 	}
@@ -67,37 +65,37 @@ func TestHealthFollowsTheLossOfNodes(t *testing.T) {
 	}
 	n3.awaitHealth(t, `"publishes":[1-9]`)
 	r := n3.awaitHealth(t, `"connections":2,"publishes":\d+,"deliveries":[1-9]\d*,"latency":{"count":[1-9]`)
-	if f := r.Nodes[0].Figures; "http://"+f.Admin != n1.admin || f.Disk.FreeBytes == 0 || f.Disk.MinFreeBytes == 0 || f.Latency.P99MS == 0 {
+	if f := r.Nodes[0].Figures; "http://"+f.Admin != n1.Admin || f.Disk.FreeBytes == 0 || f.Disk.MinFreeBytes == 0 || f.Latency.P99MS == 0 {
 		t.Errorf("n1 reports %+v", f)
 	}
-	exits(t, 0, `^well: 3 nodes running(?s).*No backup.*\nn2 +alive .* yes\n`, "health", "--wait=2m", "--admin", n3.admin)
+	exits(t, 0, `^well: 3 nodes running(?s).*No backup.*\nn2 +alive .* yes\n`, "health", "--wait=2m", "--admin", n3.Admin)
 
-	if err := n2.process.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := n2.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	exits(t, 1, `members: n2 (gave no answer|has been dead)`, "health", "--admin", n1.admin)
-	n2.end(t, syscall.SIGKILL)
+	exits(t, 1, `members: n2 (gave no answer|has been dead)`, "health", "--admin", n1.Admin)
+	n2.Kill()
 	n1.awaitHealth(t, `n2 has been dead.*`+noCopy)
-	exits(t, 1, `not safe now:\n  1 member would remain`, "drain", "--if-safe", "--admin", n1.admin)
-	if status, body := request(t, http.MethodPost, n1.admin+"/admin/v1/drain?ifSafe", "", ""); status != http.StatusBadRequest {
+	exits(t, 1, `not safe now:\n  1 member would remain`, "drain", "--if-safe", "--admin", n1.Admin)
+	if status, body := request(t, http.MethodPost, n1.Admin+"/admin/v1/drain?ifSafe", "", ""); status != http.StatusBadRequest {
 		t.Fatalf("the node itself answers a safe drain with %d %s", status, body)
 	}
 	n3.awaitHealth(t, `^{"verdict":"degraded".*n2 has been dead`)
-	exits(t, 0, `^! 1 member would remain(?s).*drained after`, "drain", "--admin", n1.admin)
-	if err := n1.ended(t); err != nil {
+	exits(t, 0, `^! 1 member would remain(?s).*drained after`, "drain", "--admin", n1.Admin)
+	if err := n1.Wait(testkit.MaxWait); err != nil {
 		t.Fatal(err)
 	}
 	n3.awaitHealth(t, `^{"verdict":"down"`)
-	exits(t, 2, `^down: (?s).*No node is ready`, "health", "--admin", n3.admin)
-	exits(t, 2, `^no verdict: no node answers`, "health", "--admin", n1.admin)
+	exits(t, 2, `^down: (?s).*No node is ready`, "health", "--admin", n3.Admin)
+	exits(t, 2, `^no verdict: no node answers`, "health", "--admin", n1.Admin)
 	exits(t, 80, `unknown flag`, "health", "--jsno")
 
-	n3.end(t, syscall.SIGTERM) // after this restart, gossip knows nothing of n2
+	n3.Stop(t) // after this restart, gossip knows nothing of n2
 	n3 = start("n3", nil)
 	n1 = start("n1", n3)
 	n1.awaitHealth(t, `^{"verdict":"degraded".*n2 has been dead.*stored on 2 nodes instead of 3`)
 	n3.awaitHealth(t, `"name":"n1"[^{]*"figures"`)
-	exits(t, 0, `forgotten: \w+ \(n2\)`, "forget", "n2", "--admin", n3.admin)
+	exits(t, 0, `forgotten: \w+ \(n2\)`, "forget", "n2", "--admin", n3.Admin)
 	if r := n1.awaitHealth(t, `no spare node`); len(r.Nodes) != 2 {
 		t.Errorf("after forget the nodes are %+v", r.Nodes)
 	}
@@ -106,9 +104,9 @@ func TestHealthFollowsTheLossOfNodes(t *testing.T) {
 func TestOnlyOneOfSimultaneousSafeDrainsGoesAhead(t *testing.T) {
 	t.Parallel()
 	nodes, _ := threeNodes(t)
-	third := nodes[2].process.Process
+	third := nodes[2]
 	answers, statuses := make([]string, 2), make([]int, 2)
-	within(t, nodes[0], func() string { // on a starved machine both may be refused, because a node answers late
+	testkit.Await(t, func() error { // on a starved machine both may be refused, because a node answers late
 		// While the third node is paused, the two others have each other's answers and cannot decide yet.
 		if err := third.Signal(syscall.SIGSTOP); err != nil {
 			t.Fatal(err)
@@ -117,13 +115,13 @@ func TestOnlyOneOfSimultaneousSafeDrainsGoesAhead(t *testing.T) {
 		var wg sync.WaitGroup
 		for i, m := range nodes[:2] {
 			wg.Go(func() {
-				statuses[i], answers[i] = request(t, http.MethodPost, m.admin+"/admin/v1/drain?ifSafe", "", "")
+				statuses[i], answers[i] = request(t, http.MethodPost, m.Admin+"/admin/v1/drain?ifSafe", "", "")
 			})
 		}
 		if wg.Wait(); slices.Contains(statuses, http.StatusAccepted) {
-			return ""
+			return nil
 		}
-		return strings.Join(answers, "\n")
+		return errors.New(strings.Join(answers, "\n"))
 	})
 	if slices.Sort(statuses); !slices.Equal(statuses, []int{http.StatusAccepted, http.StatusBadRequest}) {
 		t.Errorf("the answers are\n%s", strings.Join(answers, "\n"))

@@ -12,6 +12,7 @@ import (
 	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 )
 
@@ -70,6 +71,8 @@ func (o operated) restored() (operated, []byte) {
 }
 
 func TestOperatorsKeyOpensEveryDoorUntilItIsRevoked(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	one := clusterOf(t)
 	early := one.newKey("early --scope read")
 	edge := one.joinGateway()
@@ -112,6 +115,7 @@ func TestOperatorsKeyOpensEveryDoorUntilItIsRevoked(t *testing.T) {
 }
 
 func TestKeysStayInTheirTenantAndRefuseMistakes(t *testing.T) {
+	t.Parallel()
 	o := operate(t, "", nil)
 	note := `{"source":"note","user":"` + devissuer.HomeTenant.String() + "/" + aliceID + `","note":"x"}`
 	home, guest := o.newKey("phones --scope Write"), o.newKey("phones --scope write --tenant "+devissuer.GuestTenant.String())
@@ -144,6 +148,8 @@ func TestKeysStayInTheirTenantAndRefuseMistakes(t *testing.T) {
 }
 
 func TestPersonalKeyServesOnlyItsOwnersPresenceAndEndsWithTheOwner(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	bobID := gatewaytest.MRI(t, "bob")

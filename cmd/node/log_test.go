@@ -4,14 +4,14 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
-	"regexp"
 	"strings"
-	"syscall"
 	"testing"
+
+	"rollcall/internal/testkit/nodetest"
 )
 
 func TestVersionIsPrinted(t *testing.T) {
+	t.Parallel()
 	if out, err := node(t, "--version").Output(); err != nil || !strings.HasPrefix(string(out), "rollcall ") {
 		t.Errorf("%q, %v", out, err)
 	}
@@ -21,41 +21,20 @@ func TestVersionIsPrinted(t *testing.T) {
 func TestJSONLogHasNoPlainLine(t *testing.T) {
 	collector := httptest.NewServer(http.NotFoundHandler())
 	defer collector.Close()
-	args := []string{
-		"--listen=127.0.0.1:0", "--admin-listen=", "--data", filepath.Join(t.TempDir(), "store"), "--no-fsync",
-		"--log=json", "--log-level=debug", "--otlp-endpoint", collector.URL,
-	}
-	m := &member{process: node(t, args...), log: &journal{}}
-	m.process.Stdout, m.process.Stderr = m.log, m.log
-	m.process.Env = append(m.process.Env, "OTEL_BSP_SCHEDULE_DELAY=50")
-	if err := m.process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer m.end(t, syscall.SIGKILL)
-	await := func(pattern string) (found []string) {
-		within(t, m, func() string {
-			if found = regexp.MustCompile(pattern).FindStringSubmatch(m.log.String()); found == nil {
-				return "no line with " + pattern
-			}
-			return ""
-		})
-		return found
-	}
-	url := await(`the node has started.*"url":"([^"]+)"`)[1]
-	token, err := (&Token{Server: url, User: "alice"}).fetch(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Log(request(t, "POST", url+"/v1.0/me/presence/clearUserPreferredPresence", token, "{}", "Content-Type", "application/json"))
-	await("spans were not exported")
+	args := []string{"--admin-listen=", "--data=" + t.TempDir() + "/store", "--log=json", "--log-level=debug", "--otlp-endpoint", collector.URL}
+	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "50")
+	m := nodetest.Start(t, args...)
+	token := nodetest.Token(t, m.URL, "alice")
+	t.Log(request(t, "POST", m.URL+"/v1.0/me/presence/clearUserPreferredPresence", token, "{}", "Content-Type", "application/json"))
+	awaitText(t, m.Log.String, "spans were not exported")
 
-	second := node(t, args...)
+	second := node(t, nodetest.Flags(t, args...)...)
 	out, _ := second.CombinedOutput()
 	if second.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), "another process") {
 		t.Errorf("a second node on the directory: %v, %s", second.ProcessState, out)
 	}
-	m.end(t, syscall.SIGTERM)
-	for line := range strings.Lines(m.log.String() + string(out)) {
+	m.Stop(t)
+	for line := range strings.Lines(m.Log.String() + string(out)) {
 		if !json.Valid([]byte(line)) {
 			t.Errorf("a plain line: %q", line)
 		}

@@ -1,112 +1,31 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"rollcall/gateway"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 	"rollcall/shard"
 )
 
 // member is a process that is part of a cluster.
-type member struct {
-	url, admin, gossip string
-	process            *exec.Cmd
-	log                *journal
-}
+type member struct{ *nodetest.Node }
 
-// journal collects the log of a process.
-type journal struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (j *journal) Write(b []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.Write(b)
-}
-
-func (j *journal) String() string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.String()
-}
-
-// joined starts a node and reads its addresses from its output.
+// joined starts a node whose store is dir/name. Nodes in one dir accept each other's development tokens.
 func joined(t *testing.T, dir, name string, args ...string) *member {
 	t.Helper()
-	args = append([]string{
-		"serve", "--listen=127.0.0.1:0", "--admin-listen=127.0.0.1:0", "--data=" + filepath.Join(dir, name), "--no-fsync",
-	}, args...)
-	m := &member{process: node(t, args...), log: &journal{}}
-	m.process.Stderr = m.log
-	out, err := m.process.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := m.process.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { m.end(t, syscall.SIGKILL) })
-	for s := bufio.NewScanner(out); m.admin == "" && s.Scan(); {
-		m.read(strings.Fields(s.Text()))
-	}
-	if m.url == "" || m.admin == "" || m.gossip == "" {
-		t.Fatalf("%s said not where it is: %+v\n%s", name, m, m.log)
-	}
-	return m
-}
-
-// read parses one line of the node's start-up output.
-func (m *member) read(words []string) {
-	for i, w := range words {
-		switch {
-		case w == "--admin":
-			m.admin = words[i+1]
-		case w == "--join":
-			m.gossip = words[i+1]
-		case m.url == "" && strings.HasPrefix(w, "http://"):
-			m.url = strings.TrimSuffix(w, "/")
-		}
-	}
-}
-
-// end signals the process and waits for it. Later calls do nothing.
-func (m *member) end(t *testing.T, by os.Signal) {
-	if m.process.ProcessState != nil {
-		return
-	}
-	_ = m.process.Process.Signal(by) // it may have ended by itself
-	if err := m.process.Wait(); err != nil && by != syscall.SIGKILL {
-		t.Errorf("the node ended with %v\n%s", err, m.log)
-	}
-}
-
-// within waits until missing returns "". Otherwise its result describes the failure.
-func within(t *testing.T, m *member, missing func() string) {
-	t.Helper()
-	deadline := time.Now().Add(2 * time.Minute)
-	for what := missing(); what != ""; what = missing() {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s\n%s", what, m.log)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	return &member{nodetest.Start(t, append([]string{"--data=" + filepath.Join(dir, name)}, args...)...)}
 }
 
 // request sends an HTTP request to a node. The status is 0 if there was no response.
@@ -136,13 +55,36 @@ func request(t *testing.T, method, url, token, body string, header ...string) (i
 	return res.StatusCode, string(text)
 }
 
+func wantParts(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing in %.3000s", part, text)
+		}
+	}
+}
+
+// wantStatus sends a GET, or a POST if there is a body, and checks the status.
+func wantStatus(t *testing.T, want int, address, token, body string, header ...string) string {
+	t.Helper()
+	method := http.MethodGet
+	if body != "" {
+		method = http.MethodPost
+	}
+	status, answer := request(t, method, address, token, body, header...)
+	if status != want {
+		t.Fatalf("%s: %d %s, want %d", address, status, answer, want)
+	}
+	return answer
+}
+
 // view returns the member's cluster report.
 func (m *member) view(t *testing.T) *gateway.ClusterReport {
 	t.Helper()
 	var r gateway.ClusterReport
-	status, body := request(t, http.MethodGet, m.admin+"/admin/v1/cluster", "", "")
+	status, body := request(t, http.MethodGet, m.Admin+"/admin/v1/cluster", "", "")
 	if err := json.Unmarshal([]byte(body), &r); status != http.StatusOK || err != nil {
-		t.Fatalf("%d %s: %v\n%s", status, body, err, m.log)
+		t.Fatalf("%d %s: %v\n%s", status, body, err, m.Log)
 	}
 	return &r
 }
@@ -152,7 +94,7 @@ func (m *member) view(t *testing.T) *gateway.ClusterReport {
 func settled(t *testing.T, members ...*member) []*gateway.ClusterReport {
 	t.Helper()
 	views := make([]*gateway.ClusterReport, len(members))
-	within(t, members[0], func() string {
+	testkit.Await(t, func() error {
 		served := 0
 		for i, m := range members {
 			v := m.view(t)
@@ -163,30 +105,20 @@ func settled(t *testing.T, members ...*member) []*gateway.ClusterReport {
 					alive++
 				}
 			}
-			status, ready := request(t, http.MethodGet, m.admin+"/readyz", "", "")
+			status, ready := request(t, http.MethodGet, m.Admin+"/readyz", "", "")
 			if alive != len(members) || !v.Shards.Settled || status != http.StatusOK ||
 				v.TableHash != views[0].TableHash || len(views[0].Peers) != len(members)-1 {
 				text, _ := json.Marshal(v)
-				return ready + " " + string(text)
+				return errors.New(ready + " " + string(text))
 			}
 			served += v.Shards.Served
 		}
 		if served != shard.Count {
-			return fmt.Sprintf("%d shards are served", served)
+			return fmt.Errorf("%d shards are served", served)
 		}
-		return ""
+		return nil
 	})
 	return views
-}
-
-// tool runs the program and returns its output.
-func tool(t *testing.T, args ...string) string {
-	t.Helper()
-	out, err := node(t, args...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", args, err, out)
-	}
-	return string(out)
 }
 
 const (
@@ -197,27 +129,28 @@ const (
 // published publishes Busy for alice on one node and waits until another node returns it.
 func published(t *testing.T, by, read *member, token string) {
 	t.Helper()
-	within(t, by, func() string {
-		if status, body := request(t, http.MethodPost, by.url+"/v1/publish", token, busyCall); status != http.StatusOK {
-			return "publish: " + body
+	testkit.Await(t, func() error {
+		if status, body := request(t, http.MethodPost, by.URL+"/v1/publish", token, busyCall); status != http.StatusOK {
+			return errors.New("publish: " + body)
 		}
-		return ""
+		return nil
 	})
-	status, body := request(t, http.MethodGet, read.url+"/v1/presence?user="+aliceID, token, "")
+	status, body := request(t, http.MethodGet, read.URL+"/v1/presence?user="+aliceID, token, "")
 	if status != http.StatusOK || !strings.Contains(body, `"activity":"InACall"`) {
-		t.Errorf("read by the other node: %d %s\n%s", status, body, read.log)
+		t.Errorf("read by the other node: %d %s\n%s", status, body, read.Log)
 	}
 }
 
 func TestTwoNodesAreOneCluster(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	secrets := filepath.Join(dir, "secrets")
-	tool(t, "certs", "--dir", secrets, "--cluster", "berlin", "n1", "n2")
+	exits(t, 0, "", "certs", "--dir", secrets, "--cluster", "berlin", "n1", "n2")
 	one := joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0", "--cluster=berlin", "--secrets="+secrets+"/n1", "--expect=2", "--zone=east")
-	if status, body := request(t, http.MethodGet, one.url+"/readyz", "", ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "expects 2") {
+	if status, body := request(t, http.MethodGet, one.URL+"/readyz", "", ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "expects 2") {
 		t.Errorf("alone, of two expected: %d %s", status, body)
 	}
-	two := joined(t, dir, "n2", "--join="+one.gossip, "--cluster=berlin", "--secrets="+secrets+"/n2")
+	two := joined(t, dir, "n2", "--join="+one.Gossip, "--cluster=berlin", "--secrets="+secrets+"/n2")
 	views := settled(t, one, two)
 	a, b := views[0], views[1]
 	if a.TableHash != b.TableHash || a.Cluster != "berlin" || a.Self == b.Self || a.Shards.Served+b.Shards.Served != 4096 || len(a.Peers) != 1 {
@@ -228,70 +161,73 @@ func TestTwoNodesAreOneCluster(t *testing.T) {
 			t.Errorf("member %+v", m)
 		}
 	}
-	w := watching(t, &Watch{Access: Access{Server: []string{two.url}, User: "bob"}, Users: []string{"alice"}})
+	w := watching(t, &Watch{Access: Access{Server: []string{two.URL}, User: "bob"}, Users: []string{"alice"}})
 	w.until("alice Offline")
-	published(t, one, two, strings.TrimSpace(tool(t, "token", "--server", one.url, "--user", "alice")))
+	published(t, one, two, nodetest.Token(t, one.URL, "alice"))
 	w.until("alice Busy/InACall")
 	w.stop()
 	if err := <-w.done; err != nil {
 		t.Error("watch ends with", err)
 	}
-	within(t, one, func() string { // a node that answers late is briefly a suspect
-		table := strings.Join(lines(tool(t, "members", "--admin", one.admin)), "\n")
-		for _, want := range []string{"cluster berlin: 2 members", "* " + a.Self + " alive", b.Self + " alive", two.url} {
+	testkit.Await(t, func() error { // a node that answers late is briefly a suspect
+		table := strings.Join(lines(tool(t, "members", "--admin", one.Admin)), "\n")
+		for _, want := range []string{"cluster berlin: 2 members", "* " + a.Self + " alive", b.Self + " alive", two.URL} {
 			if !strings.Contains(table, want) {
-				return "no " + want + " in\n" + table
+				return errors.New("no " + want + " in\n" + table)
 			}
 		}
-		return ""
+		return nil
 	})
-	if text := tool(t, "shards", "--of", "alice", "--admin", two.admin); !strings.Contains(text, aliceID+" is in shard 2390: owner n") || !strings.Contains(text, ", replicas n") {
+	if text := tool(t, "shards", "--of", "alice", "--admin", two.Admin); !strings.Contains(text, aliceID+" is in shard 2390: owner n") || !strings.Contains(text, ", replicas n") {
 		t.Errorf("shards says\n%s", text)
 	}
-	if text := tool(t, "members", "--json", "--admin", two.admin); !strings.HasPrefix(text, `{"cluster":"berlin","self":"`+b.Self) {
+	if text := exits(t, 0, "", "members", "--json", "--admin", two.Admin); !strings.HasPrefix(text, `{"cluster":"berlin","self":"`+b.Self) {
 		t.Errorf("--json says %s", text)
 	}
-	if status, body := request(t, http.MethodGet, one.url+"/admin/v1/cluster", "", ""); status != http.StatusNotFound {
+	if status, body := request(t, http.MethodGet, one.URL+"/admin/v1/cluster", "", ""); status != http.StatusNotFound {
 		t.Errorf("the cluster is shown in public: %d %s", status, body)
 	}
 
-	two.end(t, syscall.SIGTERM)
-	within(t, one, func() string {
+	two.Stop(t)
+	testkit.Await(t, func() error {
 		r := one.view(t)
-		if status, body := request(t, http.MethodGet, one.url+"/readyz", "", ""); status != http.StatusServiceUnavailable || r.Shards.Served != 4096 {
+		if status, body := request(t, http.MethodGet, one.URL+"/readyz", "", ""); status != http.StatusServiceUnavailable || r.Shards.Served != 4096 {
 			text, _ := json.Marshal(r)
-			return body + " " + string(text)
+			return errors.New(body + " " + string(text))
 		}
-		return ""
+		return nil
 	})
-	if log := one.log.String(); strings.Contains(log, "panic") || !strings.Contains(log, "--join "+one.gossip) {
-		t.Errorf("the log:\n%s", log)
+	if strings.Contains(one.Log.String(), "panic") {
+		t.Error("the log has a panic")
 	}
+	wantParts(t, one.Log.String(), `next="--join `+one.Gossip,
+		"Page     "+one.URL, "Another  node --join "+one.Gossip, "Members  node members --admin "+one.Admin)
 }
 
 func TestRoles(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	keeper := joined(t, dir, "keeper", "--gossip-listen=127.0.0.1:0", "--roles=presence")
-	edge := joined(t, dir, "edge", "--join="+keeper.gossip, "--roles=gateway")
+	edge := joined(t, dir, "edge", "--join="+keeper.Gossip, "--roles=gateway")
 	r := settled(t, edge, keeper)[0]
 	for _, m := range r.Members {
 		if want := map[bool]int{true: 0, false: 4096}[(m.ID == r.Self)]; m.Shards != want || len(m.Roles) != 1 || (m.URL != "") != (m.ID == r.Self) {
 			t.Errorf("member %+v, want %d shards", m, want)
 		}
 	}
-	published(t, edge, edge, strings.TrimSpace(tool(t, "token", "--server", edge.url, "--user", "alice")))
+	published(t, edge, edge, nodetest.Token(t, edge.URL, "alice"))
 
 	for path, want := range map[string]int{
 		"/livez": http.StatusOK, "/readyz": http.StatusOK,
 		"/": 421, "/v1/presence": 421, "/v1.0/me/presence": 421, "/dev/token?user=alice": 421, "/trouter/x": 421,
 		"/admin/v1/tenants/x/policy": 421, "/admin/v1/cluster": 421, "/metrics": 421, "/nothing": 421,
 	} {
-		status, body := request(t, http.MethodGet, keeper.url+path, "", "")
+		status, body := request(t, http.MethodGet, keeper.URL+path, "", "")
 		if status != want || want == 421 && !strings.Contains(body, `"code":"no_gateway"`) {
 			t.Errorf("%s of a node that is no gateway: %d %s, want %d", path, status, body, want)
 		}
 	}
-	status, body := request(t, http.MethodGet, keeper.url+"/v1/socket", "", "", "Connection", "Upgrade", "Upgrade", "websocket",
+	status, body := request(t, http.MethodGet, keeper.URL+"/v1/socket", "", "", "Connection", "Upgrade", "Upgrade", "websocket",
 		"Sec-WebSocket-Version", "13", "Sec-WebSocket-Key", "dGhlIHNhbXBsZSBub25jZQ==", "Sec-WebSocket-Protocol", "rollcall.v1.json")
 	if status != 421 {
 		t.Errorf("a socket to a node that is no gateway: %d %s", status, body)
@@ -299,31 +235,33 @@ func TestRoles(t *testing.T) {
 }
 
 func TestNodeOfAnotherClusterStaysOutside(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	one := joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
-	other := joined(t, dir, "n2", "--join="+one.gossip, "--cluster=other")
-	within(t, other, func() string {
+	other := joined(t, dir, "n2", "--join="+one.Gossip, "--cluster=other")
+	testkit.Await(t, func() error {
 		r := other.view(t)
 		if r.Gossip.LastJoin == "" {
-			return "no join has failed yet"
+			return errors.New("no join has failed yet")
 		}
-		return ""
+		return nil
 	})
-	if status, body := request(t, http.MethodGet, other.admin+"/readyz", "", ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "joining") {
+	if status, body := request(t, http.MethodGet, other.Admin+"/readyz", "", ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "joining") {
 		t.Errorf("not in its cluster: %d %s", status, body)
 	}
 	if r := one.view(t); len(r.Members) != 1 || r.Shards.Served != 4096 {
 		t.Errorf("the first node sees %+v", r.Members)
 	}
-	if text := tool(t, "members", "--admin", other.admin); !strings.Contains(text, "is not ready: ") || !strings.Contains(text, "the last join of "+one.gossip) {
+	if text := tool(t, "members", "--admin", other.Admin); !strings.Contains(text, "is not ready: ") || !strings.Contains(text, "the last join of "+one.Gossip) {
 		t.Errorf("members says\n%s", text)
 	}
 }
 
 func TestMemberReportsWhyItCannotStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	secrets := filepath.Join(dir, "secrets")
-	tool(t, "certs", "--dir", secrets, "--cluster", "other", "n1")
+	exits(t, 0, "", "certs", "--dir", secrets, "--cluster", "other", "n1")
 	taken, err := gateway.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

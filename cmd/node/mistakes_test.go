@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 const (
@@ -115,6 +117,7 @@ func TestAMisspelledNameOrAListIsReported(t *testing.T) {
 }
 
 func TestFormsAndMessagesAgree(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNamed(t)
 	bot := n.sign(botClaims)
@@ -125,14 +128,15 @@ func TestFormsAndMessagesAgree(t *testing.T) {
 	n.run("revoke", "a")
 	n.run("revoke", "b")
 	for line, want := range map[string]string{
-		"top Users -n 0": "USERS\n.*ok$", "connections -n 0": "ok$", "devices a -n 0": "ok$", "delivery a -n 0": "ok$",
+		"connections -n 0": "ok$", "devices a -n 0": "ok$", "delivery a -n 0": "ok$",
 		"revoke --list -n 1": "1 of 2 are shown", "revoke --list a": "leave out the user", "revoke a --lift --from now": "describe a new revocation",
 		"revoke a --tenant exmple": `tenant: "exmple"`, "revoke a -n 1": "needs --list",
-		"token --user bob --tenant x --server " + n.url:                                                          "--tenant has no effect",
 		"publish --source Preferred --availability Busy --server " + n.url + " --token " + n.token(aliceAddress): "^preferred: Busy",
 	} {
 		n.says(want, strings.Fields(line)...)
 	}
+	n.programSays("USERS\n.*ok$", "top", "Users", "-n", "0")
+	n.programSays("--tenant has no effect", "token", "--user", "bob", "--tenant", "x", "--server", n.url)
 }
 
 func TestPublishClearsWhatItsFlagsName(t *testing.T) {
@@ -148,7 +152,7 @@ func TestPublishClearsWhatItsFlagsName(t *testing.T) {
 		"--note= --availability=Away":              "",
 	} {
 		var c commands
-		if _, err := newParser(&c).Parse(strings.Fields("publish " + flags)); err != nil {
+		if _, err := parseCommand(&c, strings.Fields("publish "+flags)...); err != nil {
 			t.Fatal(err)
 		}
 		said, err := c.Publish.parse()

@@ -20,31 +20,60 @@ import (
 	"rollcall/client"
 	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/internal/parse"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
+	"rollcall/internal/testkit/nodetest/fromflags"
 	"rollcall/presence"
 )
 
 // namedNode is a node whose users are identified by e-mail address.
 type namedNode struct {
-	*member
-	t    *testing.T
-	sign func(claims string) string
+	url, admin string
+	log        *nodetest.Log
+	t          *testing.T
+	sign       func(claims string) string
 }
 
 func startNamed(t *testing.T, flags ...string) namedNode {
 	t.Helper()
 	issuer, sign := plantedIssuer(t)
-	m := joined(t, t.TempDir(), "n1", append(flags, "--issuer="+issuer, "--audience=a", "--tenant=example", "--user-claim=email",
-		"--notify-host=127.0.0.1", "--gossip-listen=127.0.0.1:0")...)
-	settled(t, m)
-	return namedNode{m, t, sign}
+	m := fromflags.Start(t, append(flags, namedFlags(issuer)...)...)
+	nodetest.AwaitReady(t, m.URL)
+	return namedNode{m.URL, m.Admin, m.Log, t, sign}
+}
+
+func startNamedProcess(t *testing.T) namedNode {
+	t.Helper()
+	issuer, sign := plantedIssuer(t)
+	m := nodetest.Start(t, namedFlags(issuer)...)
+	nodetest.AwaitReady(t, m.URL)
+	return namedNode{m.URL, m.Admin, m.Log, t, sign}
+}
+
+func namedFlags(issuer string) []string {
+	return []string{
+		"--issuer=" + issuer, "--audience=a", "--tenant=example", "--user-claim=email", "--notify-host=127.0.0.1", "--gossip-listen=127.0.0.1:0",
+	}
 }
 
 func (n namedNode) token(address string) string {
 	return n.sign(`"aud":"a","sub":"s","scope":"Presence.ReadWrite Presence.Read.All","email":"` + address + `"`)
 }
 
-// run runs the program. The result has its standard output, its standard error, and "ok" or "failed".
+// run runs a command with execute. The result has its output, its error, and "ok" or "failed".
 func (n namedNode) run(args ...string) (result, stdout string) {
+	if !slices.Contains(args, "--server") {
+		args = append(slices.Clip(args), "--admin", n.admin)
+	}
+	var out strings.Builder
+	if err := execute(n.t.Context(), &out, args...); err != nil {
+		return out.String() + err.Error() + "\nfailed", out.String()
+	}
+	return out.String() + "ok", out.String()
+}
+
+// program is like run, but runs the real program. The result has its standard error too.
+func (n namedNode) program(args ...string) (result, stdout string) {
 	c := node(n.t, args...)
 	var stderr strings.Builder
 	c.Env, c.Stderr = append(c.Env, "ROLLCALL_ADMIN="+n.admin, "TZ=Asia/Tokyo"), &stderr
@@ -54,7 +83,17 @@ func (n namedNode) run(args ...string) (result, stdout string) {
 
 func (n namedNode) says(pattern string, args ...string) {
 	n.t.Helper()
-	if got, _ := n.run(args...); !regexp.MustCompile("(?s)" + pattern).MatchString(got) {
+	n.check(n.run, pattern, args)
+}
+
+func (n namedNode) programSays(pattern string, args ...string) {
+	n.t.Helper()
+	n.check(n.program, pattern, args)
+}
+
+func (n namedNode) check(run func(...string) (result, stdout string), pattern string, args []string) {
+	n.t.Helper()
+	if got, _ := run(args...); !regexp.MustCompile("(?s)" + pattern).MatchString(got) {
 		n.t.Errorf("%.200q: want %s in\n%s", args, pattern, got)
 	}
 }
@@ -101,6 +140,7 @@ const (
 )
 
 func TestUnknownUserNamesAreReportedEverywhere(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNamed(t)
 	alice, bob := n.token(aliceAddress), n.token("bob@example.com")
@@ -133,10 +173,10 @@ func TestUnknownUserNamesAreReportedEverywhere(t *testing.T) {
 	for _, args := range [][]string{
 		{"explain", "nobody"}, {"explain", aliceAddress, "--viewer", "nobody"}, {"delivery", "nobody"}, {"delivery", aliceAddress, "--viewer", "nobody"},
 		{"devices", "nobody"}, {"devices", aliceAddress, "--about", "nobody"}, {"connections", "nobody"}, {"disconnect", "nobody"}, {"revoke", "nobody"},
-		{"publish", "--server", n.url, "--token", app, "--user", "nobody", "--note", "x"},
 	} {
 		n.says(`! The cluster has never seen a presence of "nobody"`, args...)
 	}
+	n.programSays(`! The cluster has never seen a presence of "nobody"`, "publish", "--server", n.url, "--token", app, "--user", "nobody", "--note", "x")
 	feedTellsOfUnseenUsers(n, app)
 	sdkTellsOfUnseenUsers(t, n.url, n.token("erin@example.com"))
 	n.says("erased: bob.*still connected", "erase", "", "bob@example.com")
@@ -158,7 +198,7 @@ func feedTellsOfUnseenUsers(n namedNode, app string) {
 
 func sdkTellsOfUnseenUsers(t *testing.T, server, token string) {
 	t.Helper()
-	log := &journal{}
+	log := nodetest.NewLog(t)
 	cfg := client.Config{Server: server, Token: client.StaticToken(token), Log: slog.New(slog.NewTextHandler(log, nil))}
 	api, err := client.NewAPI(cfg)
 	if err != nil {
@@ -186,6 +226,7 @@ func sdkTellsOfUnseenUsers(t *testing.T, server, token string) {
 }
 
 func TestRevokingAnAddressCoversEveryLetterCase(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNamed(t)
 	tokens := []string{n.token(aliceAddress), n.token(aliceLower), n.token("ALICE.SMITH@example.com")}
@@ -209,13 +250,14 @@ func TestRevokingAnAddressCoversEveryLetterCase(t *testing.T) {
 	n.says("never seen.*ok$", "revoke", "5c0a7a10-9d3e-4b61-8f21-000000000002")
 	n.says(`5 minutes back.*ok$`, "revoke", aliceAddress, "--issued-before", "now")
 	n.says(`--replace.*failed$`, "revoke", aliceAddress, "--from", "tomorrow 9am")
-	n.says(`from \S+ 09:00:00 \+09:00 on.*ok$`, "revoke", aliceAddress, "--from", "tomorrow 9am", "--replace")
+	n.programSays(`from \S+ 09:00:00 \+09:00 on.*ok$`, "revoke", aliceAddress, "--from", "tomorrow 9am", "--replace")
 }
 
 // TestJSONFlagMeansTheSameEverywhere fails for a new command until it has a line here.
 func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
-	n := startNamed(t)
+	n := startNamedProcess(t) // which the last command drains
 	const planted = "\u009b\u202e"
 	alice, backup := n.token(aliceAddress), t.TempDir()+"/backup"
 	n.answers("^200", alice, "POST /v1/publish", `{"source":"location","locationType":"office","placeId":"x"}`)
@@ -230,7 +272,7 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 		{"revoke", aliceAddress, "--reason", planted}, {"erase", aliceAddress}, {"purge"}, {"drain"},
 	}
 	for _, args := range lines {
-		result, stdout := n.run(append(args, "--json")...)
+		result, stdout := n.program(append(args, "--json")...)
 		if stdout == "" || !strings.HasSuffix(result, "ok") {
 			t.Errorf("%s: %s", args[0], result)
 		}
@@ -283,18 +325,20 @@ func TestPublishWarnsOfFlagsWithoutEffect(t *testing.T) {
 
 // Scripts written for earlier releases pass these flags.
 func TestFlagsWithoutEffectDoNotFailACommand(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNamed(t)
 	alice, dir := n.token(aliceAddress), t.TempDir()
 	backup, data := filepath.Join(dir, "backup"), filepath.Join(dir, "data")
-	n.says("! --pinned has no effect.*ok$", "publish", "--server", n.url, "--token", alice, "--availability", "Busy", "--pinned")
-	n.says("! --tenant has no effect.*ok$", "explain", "--server", n.url, "--token", alice, "--tenant", "example")
-	n.says("! --cluster has no effect.*ok$", "backup", "--cluster", "rollcall", "-o", backup)
-	n.says("ok$", "restore", "--data", data, backup)
-	n.says("! --quick has no effect.*ok$", "check", "--data", data, "--quick")
+	n.programSays("! --pinned has no effect.*ok$", "publish", "--server", n.url, "--token", alice, "--availability", "Busy", "--pinned")
+	n.programSays("! --tenant has no effect.*ok$", "explain", "--server", n.url, "--token", alice, "--tenant", "example")
+	n.programSays("! --cluster has no effect.*ok$", "backup", "--cluster", "rollcall", "-o", backup)
+	n.programSays("ok$", "restore", "--data", data, backup)
+	n.programSays("! --quick has no effect.*ok$", "check", "--data", data, "--quick")
 }
 
 func TestExplainAcrossAClockChange(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	o := operate(t, "", nil)
 	o.has(o.answer(http.MethodPost, "/v1/publish", o.User(t, "alice"), busyCall), "^200")
@@ -304,7 +348,11 @@ func TestExplainAcrossAClockChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	change := r.Since.Truncate(time.Second).Add(time.Second) // the clocks go back after the publish
-	zone, err := parse.Offsets(fmt.Sprintf("7200,%d:3600", change.Unix()))
+	hours := 2
+	if change.UTC().Hour() >= 21 { // the clocks must not go back over midnight, after which a time of day means another date
+		hours = 6
+	}
+	zone, err := parse.Offsets(fmt.Sprintf("%d,%d:%d", hours*3600, change.Unix(), (hours-1)*3600))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -316,6 +364,6 @@ func TestExplainAcrossAClockChange(t *testing.T) {
 		if err := e.run(o.ctx, &out, time.Now().In(zone)); err != nil {
 			t.Fatal(err)
 		}
-		o.has(out.String(), `(?s)Busy.* since [^\n]*`+then.Format("15:04")+` \+02:00.*\n>[^\n]* `+then.Format(time.TimeOnly)+` \+02:00`)
+		o.has(out.String(), `(?s)Busy.* since [^\n]*`+regexp.QuoteMeta(then.Format("15:04 -07:00"))+`.*\n>[^\n]* `+regexp.QuoteMeta(then.Format("15:04:05 -07:00")))
 	}
 }

@@ -2,16 +2,17 @@ package main
 
 import (
 	"encoding/binary"
+	"errors"
 	"log/slog"
 	"net/http"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -56,28 +57,29 @@ func administered(t *testing.T, dir string, others int) {
 // Empty nodes join a node with many large policies. From their first response they reveal nothing that the policies
 // hide, and they become ready only when they have them all.
 func TestJoiningNodeRevealsNothingThatPoliciesHide(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel() // most of it is waiting
 	dir := t.TempDir()
 	administered(t, filepath.Join(dir, "n1"), testkit.Size(250, 10))
 	one := joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
-	occupied(t, one.url)
+	occupied(t, one.URL)
 	users := make([]string, others)
 	for i := range users {
 		users[i] = `"` + devissuer.HomeTenant.String() + "/" + stranger(i) + `"`
 	}
 	everybody := `{"users":[` + strings.Join(users, ",") + `]}`
-	visitor, colleague := tokenOf(t, one, "dave"), tokenOf(t, one, "bob")
-	two := joined(t, dir, "n2", "--join="+one.gossip)
-	three := joined(t, dir, "n3", "--join="+one.gossip)
+	visitor, colleague := nodetest.Token(t, one.URL, "dave"), nodetest.Token(t, one.URL, "bob")
+	two := joined(t, dir, "n2", "--join="+one.Gossip)
+	three := joined(t, dir, "n3", "--join="+one.Gossip)
 	answers := 0
-	within(t, two, func() string {
-		waiting := ""
+	testkit.Await(t, func() error {
+		var waiting error
 		for _, m := range []*member{two, three} {
-			ready, why := request(t, http.MethodGet, m.url+"/readyz", "", "")
+			ready, why := request(t, http.MethodGet, m.URL+"/readyz", "", "")
 			if ready != http.StatusOK {
-				waiting = why
+				waiting = errors.New(why)
 			}
-			status, body := request(t, http.MethodPost, m.url+"/v1/presence", visitor, everybody)
+			status, body := request(t, http.MethodPost, m.URL+"/v1/presence", visitor, everybody)
 			if strings.Contains(body, `"InACall"`) {
 				t.Fatalf("a visitor is shown %s", body)
 			}
@@ -88,19 +90,14 @@ func TestJoiningNodeRevealsNothingThatPoliciesHide(t *testing.T) {
 		return waiting
 	})
 	settled(t, one, two, three)
-	if status, body := request(t, http.MethodPost, two.url+"/v1/presence", visitor, everybody); answers == 0 ||
+	if status, body := request(t, http.MethodPost, two.URL+"/v1/presence", visitor, everybody); answers == 0 ||
 		status != http.StatusOK || strings.Count(body, `"PresenceUnknown"`) < others {
 		t.Errorf("when all is known a visitor is answered %d %s", status, body)
 	}
-	if _, body := request(t, http.MethodPost, three.url+"/v1/presence", colleague, everybody); strings.Count(body, `"InACall"`) != others {
+	if _, body := request(t, http.MethodPost, three.URL+"/v1/presence", colleague, everybody); strings.Count(body, `"InACall"`) != others {
 		t.Errorf("a colleague is shown %s", body)
 	}
 	for _, m := range []*member{three, two, one} {
-		m.end(t, syscall.SIGTERM)
+		m.Stop(t)
 	}
-}
-
-func tokenOf(t *testing.T, m *member, login string) string {
-	t.Helper()
-	return strings.TrimSpace(tool(t, "token", "--server", m.url, "--user", login))
 }

@@ -4,19 +4,22 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 func TestPolicyAndCalendarsFromTheCommandLine(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := startNamed(t)
-	n.says(`history=PT0S\n.*lastSeen=false\n.*quotas.endpoints=5\n.*withoutDevice=false\nok$`,
+	n.programSays(`history=PT0S\n.*lastSeen=false\n.*quotas.endpoints=5\n.*withoutDevice=false\nok$`,
 		"policy", "set", "lastSeen=false", "history=0s", "quotas.endpoints=5", "privacyMode")
-	n.says(`lastSeen=false\n.*privacyMode=true\n.*quotas.endpoints=5\nquotas.targetsPerDay=20000\n.*withoutDevice=true\nok$`,
+	n.programSays(`lastSeen=false\n.*privacyMode=true\n.*quotas.endpoints=5\nquotas.targetsPerDay=20000\n.*withoutDevice=true\nok$`,
 		"policy", "set", "withoutDevice=true")
-	n.says(`withoutDevices.*failed$`, "policy", "set", "withoutDevices=true")
-	n.says(`away time is 1m0s.*failed$`, "policy", "set", "awayAfter=1m")
-	_, shown := n.run("policy", "show")
-	if _, again := n.run(append([]string{"policy", "set"}, strings.Fields(shown)...)...); again != shown || shown == "" {
+	n.programSays(`withoutDevices.*failed$`, "policy", "set", "withoutDevices=true")
+	n.programSays(`away time is 1m0s.*failed$`, "policy", "set", "awayAfter=1m")
+	_, shown := n.program("policy", "show")
+	if _, again := n.program(append([]string{"policy", "set"}, strings.Fields(shown)...)...); again != shown || shown == "" {
 		t.Errorf("policy show prints\n%s\nand setting that gives\n%s", shown, again)
 	}
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -14,6 +16,7 @@ import (
 	"testing"
 
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 )
 
 // recipeBlocks returns the shell blocks of the section "Recipes", with the example hosts replaced by the test's servers.
@@ -39,19 +42,24 @@ func recipeBlocks(t *testing.T, nodeURL, lampURL string) []string {
 	return blocks
 }
 
+// searchPath returns the variable PATH with which a shell finds these programs first.
+func searchPath(programs ...string) string {
+	path := "PATH="
+	for _, program := range programs {
+		path += filepath.Dir(program) + ":"
+	}
+	return path + os.Getenv("PATH")
+}
+
 // startShell runs a script in which the command rollcall talks to m. The script and its children end with the test.
-func startShell(t *testing.T, m *member, output *journal, script string) (stdin io.Closer) {
+func startShell(t *testing.T, m *member, script string) (stdin io.Closer) {
 	t.Helper()
-	bin := t.TempDir()
-	program, err := os.Executable()
-	if err == nil {
-		err = os.Symlink(program, filepath.Join(bin, "rollcall"))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	shell := exec.Command("sh", "-c", script)
-	shell.Env = append(os.Environ(), asProgram+"=1", "ROLLCALL_ADMIN="+m.admin, "PATH="+bin+":"+os.Getenv("PATH"), "no_proxy=127.0.0.1")
+	rollcall := filepath.Join(t.TempDir(), "rollcall")
+	program, err := nodetest.Program()
+	testkit.Must(t, err)
+	testkit.Must(t, os.Symlink(program, rollcall))
+	shell, output := exec.Command("sh", "-c", script), nodetest.NewLog(t)
+	shell.Env = append(os.Environ(), searchPath(rollcall, testkit.Program(t, "curl"), testkit.Program(t, "jq")), "ROLLCALL_ADMIN="+m.Admin, "no_proxy=127.0.0.1")
 	shell.Stdout, shell.Stderr, shell.SysProcAttr = output, output, &syscall.SysProcAttr{Setpgid: true}
 	pipe, err := shell.StdinPipe()
 	if err == nil {
@@ -70,28 +78,18 @@ func startShell(t *testing.T, m *member, output *journal, script string) (stdin 
 // TestRecipes runs both recipes from the text of the manual. The first sets the status that the second shows.
 func TestRecipes(t *testing.T) {
 	t.Parallel()
-	for _, program := range []string{"curl", "jq"} {
-		if _, err := exec.LookPath(program); err != nil {
-			testkit.LeaveOut(t, "%s is not installed: tools/need %[1]s", program)
-		}
-	}
 	var color atomic.Value
 	lamp := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { color.Store(r.FormValue("color")) }))
 	t.Cleanup(lamp.Close)
 
 	issuer, sign := plantedIssuer(t)
 	dir, flags := t.TempDir(), []string{"--issuer=" + issuer, "--audience=a", "--tenant=example", "--user-claim=email", "--gossip-listen=127.0.0.1:0"}
-	n := namedNode{joined(t, dir, "n1", flags...), t, sign}
-	settled(t, n.member)
-	var output journal
+	m := joined(t, dir, "n1", flags...)
+	settled(t, m)
+	n := namedNode{url: m.URL, t: t, sign: sign}
 	lampShows := func(want string) {
 		t.Helper()
-		within(t, n.member, func() string {
-			if got, _ := color.Load().(string); got != want {
-				return "the lamp is " + got + ", want " + want + "; the recipes printed:\n" + output.String()
-			}
-			return ""
-		})
+		testkit.Eventually(t, "the lamp is "+want, func() bool { return color.Load() == want })
 	}
 	connect := func() {
 		n.socket("", n.token("ada@example.com"), `"done"`, `{"type":"publish","id":1,"source":"client","availability":"Available","activity":"Available"}`)
@@ -99,17 +97,17 @@ func TestRecipes(t *testing.T) {
 
 	blocks := recipeBlocks(t, n.url, lamp.URL)
 	names, writeKey, setStatus, clearStatus, readKey, light := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4], blocks[5]
-	startShell(t, n.member, &output, names+readKey+light)
+	startShell(t, m, names+readKey+light)
 	lampShows("off")
 	connect()
 	lampShows("green")
-	status := startShell(t, n.member, &output, names+writeKey+setStatus+"read -r _\n"+clearStatus)
+	status := startShell(t, m, names+writeKey+setStatus+"read -r _\n"+clearStatus)
 	lampShows("red")
 
-	n.end(t, syscall.SIGTERM)
+	m.Stop(t)
 	lampShows("off")
-	n.member = joined(t, dir, "n1", append(flags, "--listen="+strings.TrimPrefix(n.url, "http://"))...)
-	settled(t, n.member)
+	m = joined(t, dir, "n1", append(flags, "--listen="+strings.TrimPrefix(n.url, "http://"))...)
+	settled(t, m)
 	connect()
 	lampShows("red")
 
@@ -117,4 +115,32 @@ func TestRecipes(t *testing.T) {
 		t.Fatal(err)
 	}
 	lampShows("green")
+}
+
+// The guide's commands run as they are printed, with this node's address and tenant.
+func TestCurlCommandsOfTheGuideWork(t *testing.T) {
+	t.Parallel()
+	path := searchPath(testkit.Program(t, "curl"))
+	guide, err := os.ReadFile("../../docs/organisation.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := startNamed(t)
+	_, key := n.run("keys", "create", "guide", "--scope", "write", "--scope", "policy")
+	_, status := n.run("directory", "status")
+	here := strings.NewReplacer("https://presence.example.com", n.url, "TENANT", regexp.MustCompile(`[0-9a-f-]{36}`).FindString(status))
+	commands := regexp.MustCompile(`(?m)^ *curl (.*\\\n)*.*`).FindAllString(string(guide), -1)
+	if len(commands) == 0 {
+		t.Fatal("the guide has no curl command")
+	}
+	for _, command := range commands {
+		if !strings.Contains(command, "https://presence.example.com") {
+			t.Fatalf("%s does not name the example's address", command)
+		}
+		c := exec.CommandContext(t.Context(), "sh", "-c", here.Replace(command)+" --silent --show-error --fail-with-body --noproxy '*'")
+		c.Env = append(os.Environ(), path, "KEY="+strings.TrimSpace(key), "key="+strings.TrimSpace(key))
+		if out, err := c.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v: %s", command, err, out)
+		}
+	}
 }

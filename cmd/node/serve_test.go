@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"net/http"
 	"os"
@@ -12,30 +11,21 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"rollcall/internal/testkit/nodetest"
+	"rollcall/internal/testkit/nodetest/fromflags"
 )
-
-// asProgram is the environment variable that makes the test binary run as the program.
-const asProgram = "ROLLCALL_TEST_AS_PROGRAM"
-
-func init() {
-	if os.Getenv(asProgram) != "" {
-		main()
-		os.Exit(0)
-	}
-}
 
 // node returns a command that runs the real program.
 func node(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	t.Cleanup(cancel)
-	c := exec.CommandContext(ctx, os.Args[0], args...)
-	c.Env = append(os.Environ(), asProgram+"=1")
+	c := nodetest.Command(t, args...)
+	c.Env = append(os.Environ(), "GOGC=off") // a command ends before it needs its memory back
 	return c
 }
 
 func TestProcessServesUntilItIsSignalled(t *testing.T) {
+	t.Parallel()
 	data := filepath.Join(t.TempDir(), "store")
 	c := node(t, "--listen", "127.0.0.1:0", "--admin-listen=", "--data", data, "--no-fsync", "--log-level", "debug", "--log-requests")
 	var log bytes.Buffer
@@ -81,6 +71,7 @@ func TestProcessServesUntilItIsSignalled(t *testing.T) {
 }
 
 func TestProcessReportsWhyItCannotStart(t *testing.T) {
+	t.Parallel()
 	foreign := t.TempDir()
 	if err := os.WriteFile(filepath.Join(foreign, "thesis.txt"), []byte("mine"), 0o600); err != nil {
 		t.Fatal(err)
@@ -106,15 +97,15 @@ func TestProcessReportsWhyItCannotStart(t *testing.T) {
 }
 
 func TestDevelopmentTokensSurviveARestart(t *testing.T) {
-	data := t.TempDir()
-	m := program(t, data, apart)
+	t.Parallel()
+	data := "--data=" + t.TempDir() + "/store"
+	m := fromflags.Start(t, data, "--listen="+apart)
 	token, err := (&Token{Server: m.URL, User: "alice"}).fetch(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	stopped(t, m)
-	m = program(t, data, strings.TrimPrefix(m.URL, "http://"))
-	defer stopped(t, m)
+	m.Stop(t)
+	m = fromflags.Start(t, data, "--listen="+strings.TrimPrefix(m.URL, "http://"))
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, m.URL+"/v1/me/blocks", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -131,8 +122,8 @@ func TestDevelopmentTokensSurviveARestart(t *testing.T) {
 }
 
 func TestTokenErrors(t *testing.T) {
-	m := program(t, t.TempDir(), "127.0.0.1:0")
-	defer stopped(t, m)
+	t.Parallel()
+	m := fromflags.Start(t)
 	for name, tt := range map[string]struct {
 		token Token
 		says  string

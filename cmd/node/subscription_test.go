@@ -3,18 +3,22 @@ package main
 import (
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 )
 
 // The notifying node dies between a change and the receiver's response. Another node repeats the notification and takes
 // over.
 func TestSubscriptionOutlivesTheNotifyingNode(t *testing.T) {
+	t.Parallel()
 	called, dead := make(chan string, 1000), make(chan struct{})
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if token := r.URL.Query().Get("validationToken"); token != "" {
@@ -32,16 +36,16 @@ func TestSubscriptionOutlivesTheNotifyingNode(t *testing.T) {
 		case body := <-called:
 			return body
 		case <-time.After(2 * time.Minute):
-			t.Fatalf("the receiver was not called\n%s", m.log)
+			t.Fatalf("the receiver was not called\n%s", m.Log)
 			return ""
 		}
 	}
 
 	dir := t.TempDir()
 	one := joined(t, dir, "n1", "--gossip-listen=127.0.0.1:0")
-	members := []*member{one, joined(t, dir, "n2", "--join="+one.gossip), joined(t, dir, "n3", "--join="+one.gossip)}
+	members := []*member{one, joined(t, dir, "n2", "--join="+one.Gossip), joined(t, dir, "n3", "--join="+one.Gossip)}
 	views := settled(t, members...)
-	_, owner, _ := strings.Cut(tool(t, "shards", "--of", "carol", "--admin", one.admin), "owner ")
+	_, owner, _ := strings.Cut(tool(t, "shards", "--of", "carol", "--admin", one.Admin), "owner ")
 	var host *member
 	var others []*member
 	for i, m := range members {
@@ -55,19 +59,19 @@ func TestSubscriptionOutlivesTheNotifyingNode(t *testing.T) {
 		t.Fatalf("nobody owns carol: %s", owner)
 	}
 	edge := others[0]
-	token := strings.TrimSpace(tool(t, "token", "--server", edge.url, "--user", "carol"))
-	status, body := request(t, http.MethodPost, edge.url+"/v1.0/subscriptions", token, `{"changeType":"updated","notificationUrl":"`+receiver.URL+
+	token := nodetest.Token(t, edge.URL, "carol")
+	status, body := request(t, http.MethodPost, edge.URL+"/v1.0/subscriptions", token, `{"changeType":"updated","notificationUrl":"`+receiver.URL+
 		`","resource":"communications/presences/`+strings.TrimPrefix(aliceID, "8:orgid:")+`","clientState":"s","expirationDateTime":"`+
 		time.Now().Add(time.Hour).UTC().Format(time.RFC3339)+`"}`)
 	var made struct{ ID string }
 	if err := json.Unmarshal([]byte(body), &made); status != http.StatusCreated || err != nil {
-		t.Fatalf("subscribe: %d %s\n%s", status, body, host.log)
+		t.Fatalf("subscribe: %d %s\n%s", status, body, host.Log)
 	}
 
-	alice := strings.TrimSpace(tool(t, "token", "--server", edge.url, "--user", "alice"))
+	alice := nodetest.Token(t, edge.URL, "alice")
 	published(t, edge, others[1], alice)
 	first := next(host)
-	host.end(t, syscall.SIGKILL)
+	host.Kill()
 	close(dead)
 	again := next(edge)
 	for _, text := range []string{first, again} {
@@ -78,20 +82,21 @@ func TestSubscriptionOutlivesTheNotifyingNode(t *testing.T) {
 	for len(called) > 0 {
 		<-called
 	}
-	within(t, edge, func() string {
-		status, body := request(t, http.MethodPost, edge.url+"/v1/publish", alice, strings.Replace(busyCall, `"Busy","activity":"InACall"`, `"Away","activity":"Away"`, 1))
+	testkit.Await(t, func() error {
+		status, body := request(t, http.MethodPost, edge.URL+"/v1/publish", alice, strings.Replace(busyCall, `"Busy","activity":"InACall"`, `"Away","activity":"Away"`, 1))
 		if status != http.StatusOK {
-			return "publish: " + body
+			return errors.New("publish: " + body)
 		}
-		return ""
+		return nil
 	})
 	next(edge)
-	if status, body := request(t, http.MethodGet, edge.url+"/v1.0/subscriptions/"+made.ID, token, ""); status != http.StatusOK {
+	if status, body := request(t, http.MethodGet, edge.URL+"/v1.0/subscriptions/"+made.ID, token, ""); status != http.StatusOK {
 		t.Errorf("the subscription: %d %s", status, body)
 	}
 }
 
 func TestRevokingAnAddressEndsTheSubscriptionsOfEveryLetterCase(t *testing.T) {
+	testkit.Slow(t)
 	removed := make(chan string, 100)
 	receiver := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/plain")
@@ -103,7 +108,7 @@ func TestRevokingAnAddressEndsTheSubscriptionsOfEveryLetterCase(t *testing.T) {
 	defer receiver.Close()
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: receiver.Certificate().Raw})
 	t.Setenv("SSL_CERT_FILE", saveIn(t, t.TempDir(), "ca.pem", string(authority)))
-	n := startNamed(t)
+	n := startNamedProcess(t) // a process reads the authorities only once
 	running := map[string]bool{aliceAddress: true, aliceLower: true, "ALICE.SMITH@example.com": true}
 	subscribe := func(address string) {
 		n.answers("^201", n.token(address), "POST /v1.0/subscriptions", `{"changeType":"updated","resource":"me/presence","expirationDateTime":"in 30m",`+

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -9,7 +11,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
+	"rollcall/internal/testkit/nodetest/fromflags"
 )
 
 // dexConfig has two people with the password "secret". The first argument is the address, the second the password's hash.
@@ -31,9 +36,7 @@ const dexHash = "$2b$10$UN0z82b3zbQHLAnpS80lpehV1zUgKWJKMLw2U0E7W7KOMAj/3qfTG"
 // dexServer runs Dex on loopback, and returns its issuer.
 func dexServer(t *testing.T) string {
 	t.Helper()
-	if out, err := exec.Command("../../tools/dex/build").CombinedOutput(); err != nil {
-		t.Fatalf("building Dex: %v\n%s", err, out)
-	}
+	dex := testkit.Program(t, "dex")
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -42,21 +45,14 @@ func dexServer(t *testing.T) string {
 	if err := os.WriteFile(config, fmt.Appendf(nil, dexConfig, address, dexHash), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("../../bin/dex", "serve", config)
-	cmd.Stderr = t.Output()
 	_ = free.Close() // Dex must know its port before it listens
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
+	nodetest.Background(t, exec.Command(dex, "serve", config))
 	issuer := "http://" + address + "/dex"
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if res, err := http.Get(issuer + "/keys"); err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK {
-			return issuer
-		}
-	}
-	t.Fatal("Dex did not start")
-	return ""
+	testkit.Eventually(t, "Dex has started", func() bool {
+		status, _ := request(t, http.MethodGet, issuer+"/keys", "", "")
+		return status == http.StatusOK
+	})
+	return issuer
 }
 
 func dexToken(t *testing.T, issuer, user string) string {
@@ -72,20 +68,21 @@ func dexToken(t *testing.T, issuer, user string) string {
 }
 
 func TestTokensOfDex(t *testing.T) {
+	t.Parallel()
 	issuer := dexServer(t)
 	alice, bob := dexToken(t, issuer, "alice"), dexToken(t, issuer, "bob")
-	m, _ := loggingNode(t, t.TempDir(), "--issuer="+issuer, "--audience=other")
+	m := fromflags.Start(t, "--issuer="+issuer, "--audience=other")
 	wantStatus(t, 401, m.URL+"/v1.0/me/presence", alice, "")
 
 	// The settings proposed for alice admit her group and nobody else.
 	_, proposed := followProposals(t, m.Admin, alice, []string{"--issuer=" + issuer})
-	m, _ = loggingNode(t, t.TempDir(), proposed...)
+	m = fromflags.Start(t, proposed...)
 	wantStatus(t, 200, m.URL+"/v1/publish", alice, `{"source":"note","note":"by group"}`)
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1.0/me/presence", alice, ""), "by group")
 	wantStatus(t, 401, m.URL+"/v1.0/me/presence", bob, "")
 
 	// The documented recipe admits everybody as a user.
-	m, _ = loggingNode(t, t.TempDir(), "--issuer="+issuer, "--audience=rollcall", "--tenant=example", "--user-claim=email",
+	m = fromflags.Start(t, "--issuer="+issuer, "--audience=rollcall", "--tenant=example", "--user-claim=email",
 		"--user-permissions=Presence.Read.All Presence.ReadWrite")
 	wantStatus(t, 200, m.URL+"/v1/publish", bob, `{"source":"note","note":"by recipe"}`)
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1/presence?user=bob@example.com", alice, ""), "by recipe")

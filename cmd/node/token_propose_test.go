@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest/fromflags"
 )
 
 // pathIssuers serves an issuer with a key of its own under every path. sign adds claims to those of a plain token.
@@ -101,19 +103,24 @@ var proposalCases = []struct {
 }
 
 func TestProposalsStartANodeThatAcceptsTheToken(t *testing.T) {
+	t.Parallel()
+	testkit.Slow(t)
 	base, sign := pathIssuers(t)
+	admins := map[string]string{} // cases with the same flags ask the same node
 	for _, c := range proposalCases {
+		flags := strings.FieldsFunc(strings.ReplaceAll(c.flags, "BASE", base), func(r rune) bool { return r == ';' })
+		if admins[c.flags] == "" {
+			admins[c.flags] = fromflags.Start(t, flags...).Admin
+		}
 		t.Run(c.want, func(t *testing.T) {
-			flags := strings.FieldsFunc(strings.ReplaceAll(c.flags, "BASE", base), func(r rune) bool { return r == ';' })
 			token := sign(c.path, c.claims)
-			m, _ := loggingNode(t, t.TempDir(), flags...)
-			said, changed := followProposals(t, m.Admin, token, flags)
+			said, changed := followProposals(t, admins[c.flags], token, flags)
 			wantParts(t, said, strings.ReplaceAll(c.want, "BASE", base))
 			if slices.Equal(changed, flags) != c.none {
 				t.Fatal(said)
 			}
 			if !c.none {
-				m, _ = loggingNode(t, t.TempDir(), changed...)
+				m := fromflags.Start(t, changed...)
 				wantStatus(t, 200, m.URL+"/v1/presence?user="+namedGUID, token, "")
 			}
 		})

@@ -4,20 +4,26 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"flag"
 	"io"
+	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/alecthomas/kong"
 	"go.uber.org/goleak"
 
 	"rollcall/client"
-	"rollcall/cmd/serve"
+	"rollcall/internal/testkit/nodetest/fromflags"
 )
 
 func TestMain(m *testing.M) {
+	// The tests mostly wait for nodes, so more of them can run at once than there are cores. The command line overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),  // the idle connections
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop")) // of http.DefaultClient
@@ -25,32 +31,6 @@ func TestMain(m *testing.M) {
 
 // apart is an address that no other test uses, so a restarted node finds its port free.
 const apart = "127.0.7.1:0"
-
-// program starts a node in this process, which serves until the test ends.
-func program(t *testing.T, data, listen string) *serve.Main {
-	t.Helper()
-	var c commands
-	k, err := kong.New(&c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = k.Parse([]string{"serve", "--listen", listen, "--admin-listen=", "--data", data + "/store", "--no-fsync"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := serve.Start(t.Context(), &c.Serve, t.Output())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return m
-}
-
-func stopped(t *testing.T, m *serve.Main) {
-	t.Helper()
-	if err := m.Close(); err != nil {
-		t.Error(err)
-	}
-}
 
 // watcher runs the watch command in plain mode and reads its lines.
 type watcher struct {
@@ -121,8 +101,9 @@ func run(t *testing.T, p *Publish) (string, error) {
 }
 
 func TestPublishIsSeenByWatchAndSurvivesARestart(t *testing.T) {
-	dir := t.TempDir()
-	m := program(t, dir, apart)
+	t.Parallel()
+	data := "--data=" + t.TempDir() + "/store"
+	m := fromflags.Start(t, data, "--listen="+apart)
 	at := func(user string) Access { return Access{Server: []string{m.URL}, User: user} }
 	w := watching(t, &Watch{Access: at("bob"), Users: []string{"alice", "ca401000-6c1f-4f0e-a9be-000000000003"}})
 	w.until("alice Offline/Offline")
@@ -136,9 +117,8 @@ func TestPublishIsSeenByWatchAndSurvivesARestart(t *testing.T) {
 	}
 
 	address := strings.TrimPrefix(m.URL, "http://")
-	stopped(t, m)
-	m = program(t, dir, address)
-	defer func() { stopped(t, m) }()
+	m.Stop(t)
+	m = fromflags.Start(t, data, "--listen="+address)
 	out, err := run(t, &Publish{Access: at("carol"), Availability: "Busy", Activity: "InACall", Duration: "30m"})
 	if err != nil || !strings.Contains(out, "app: Busy/InACall for 30m0s") {
 		t.Fatalf("%q, %v", out, err)
@@ -161,8 +141,8 @@ func TestPublishIsSeenByWatchAndSurvivesARestart(t *testing.T) {
 }
 
 func TestPublishAsADeviceLastsAsLongAsItRuns(t *testing.T) {
-	m := program(t, t.TempDir(), "127.0.0.1:0")
-	defer stopped(t, m)
+	t.Parallel()
+	m := fromflags.Start(t)
 	w := watching(t, &Watch{Access: Access{Server: []string{m.URL}, User: "bob"}, JSONLines: true, Users: []string{"alice"}})
 	w.until(`"label":"alice","availability":"Offline"`)
 	// --json chooses the subprotocol, as in earlier releases, and leaves the lines as they are.
@@ -184,8 +164,8 @@ func TestPublishAsADeviceLastsAsLongAsItRuns(t *testing.T) {
 }
 
 func TestCommandErrorsSuggestAFix(t *testing.T) {
-	m := program(t, t.TempDir(), "127.0.0.1:0")
-	defer stopped(t, m)
+	t.Parallel()
+	m := fromflags.Start(t)
 	here := Access{Server: []string{m.URL}, User: "alice"}
 	for name, tt := range map[string]struct {
 		p    Publish

@@ -121,6 +121,7 @@ var manglings = []string{
 }
 
 func TestEveryMangledSettingIsRefused(t *testing.T) {
+	testkit.Slow(t)
 	values := everySetting(production(t))
 	defaults := load(settings.Input{}).settings
 	for _, mangling := range manglings {
@@ -150,6 +151,7 @@ func TestEveryMangledSettingIsRefused(t *testing.T) {
 }
 
 func TestSpaceAroundASettingIsDroppedOrRefused(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	for name, value := range everySetting(production(t)) {
 		for source, read := range sources {
@@ -172,6 +174,7 @@ func nature(s *Flags) string {
 }
 
 func TestNoMissingSettingChangesANodeSilently(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	inUse := production(t)
 	before, _ := withFile(t, inUse, "", "", settings.Input{})
@@ -197,6 +200,7 @@ func TestNoMissingSettingChangesANodeSilently(t *testing.T) {
 }
 
 func TestEveryEmptySettingIsReported(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	for name, value := range everySetting(nil) {
 		s, _ := sources["environment"](t, nil, name, "")
@@ -288,6 +292,7 @@ func TestEveryMistakeIsReportedInOneRun(t *testing.T) {
 }
 
 func TestAnUnreadableSettingIsOneMistake(t *testing.T) {
+	testkit.Slow(t)
 	inUse := production(t)
 	for name := range everySetting(inUse) {
 		s, _ := sources["file"](t, inUse, name, "${NAME}")

@@ -12,6 +12,7 @@ import (
 
 	"rollcall/cmd/settings"
 	"rollcall/gateway/auth"
+	"rollcall/internal/testkit"
 )
 
 func TestIssuerAndProxyFlags(t *testing.T) {
@@ -84,6 +85,7 @@ func TestEveryMistakeOfAnIssuerIsReported(t *testing.T) {
 
 // Each value is tried with one issuer, then with two issuers, with and without the ISSUER= prefix.
 func TestImplausibleIssuerSettingsAreRefused(t *testing.T) {
+	testkit.Slow(t)
 	const read = "grant=Presence.Read if "
 	for want, all := range map[string][]string{
 		"all be one user":    {"user-claim=aud", "user-claim=tid", "user-claim=iss", "user-claim=client_id", "user-claim=groups"},

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // proxied is a node that allows one socket for each address.
@@ -58,6 +60,7 @@ func (p proxied) send(preamble, request string) (status int, body io.Reader) {
 }
 
 func TestClientsBehindOneProxyAreLimitedSeparately(t *testing.T) {
+	testkit.Slow(t)
 	cert, key, pool := certificate(t, t.TempDir())
 	plain := startProxied(t, "--trusted-proxy=127.0.0.1", "--proxy-protocol")
 	secure := startProxied(t, "--trusted-proxy=127.0.0.0/8", "--proxy-protocol", "--tls-cert="+cert, "--tls-key="+key)

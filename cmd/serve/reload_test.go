@@ -16,6 +16,7 @@ import (
 
 	"rollcall/cluster/devca"
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/testkit"
 )
 
 // configured runs a node with the file c of the working directory.
@@ -76,6 +77,7 @@ func wantGauge(t *testing.T, m *Main, series string, value int64) {
 }
 
 func TestReloadAppliesAllOrNothing(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	m := configured(t, "")
 	held, err := m.node.Front.Conns.Acquire("")
@@ -148,6 +150,7 @@ func TestReloadReplacesIssuers(t *testing.T) {
 }
 
 func TestARenewedCertificateIsServed(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	certificate(t, ".")
 	const file = "tls-cert: cert.pem\ntls-key: key.pem"
@@ -162,11 +165,7 @@ func TestARenewedCertificateIsServed(t *testing.T) {
 		return true
 	}
 	_, _, second := certificate(t, ".")
-	for deadline := time.Now().Add(2 * time.Minute); !serves(second); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the files are not read again")
-		}
-	}
+	testkit.Eventually(t, "the files are read again", func() bool { return serves(second) })
 	save(t, "key.pem", "half")
 	m.reread("")
 	reloaded(t, m, file, "c:1: --tls-cert and --tls-key want PEM")
@@ -182,6 +181,7 @@ func TestARenewedCertificateIsServed(t *testing.T) {
 }
 
 func TestBrokenTokenFileCountsAsARefusedReload(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	const token = "Zm9yIHRoZSB0ZXN0IG9ubHk"
 	save(t, "tokens", token)
@@ -194,6 +194,7 @@ func TestBrokenTokenFileCountsAsARefusedReload(t *testing.T) {
 }
 
 func TestListenersTakeTheNodesCertificateOnlyWhenItsPeersDo(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	issue := func(dir string) {
 		if err := devca.Write(devca.Request{Dir: dir, Cluster: "rollcall", Nodes: []devca.Node{{Name: "n1"}}, Now: time.Now(), Valid: time.Hour}); err != nil {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"rollcall/internal/testkit"
 )
 
 const (
@@ -63,6 +65,7 @@ func adminRequests(t *testing.T) (requests []string) {
 }
 
 func TestEveryAdminRouteKeepsToItsRole(t *testing.T) {
+	testkit.Slow(t)
 	requests := adminRequests(t)
 	t.Chdir(t.TempDir())
 	save(t, "tokens", tokenLines)
@@ -92,6 +95,7 @@ func TestEveryAdminRouteKeepsToItsRole(t *testing.T) {
 }
 
 func TestTheAuditLogNamesTheToken(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	save(t, "tokens", tokenLines)
 	m := configured(t, "admin-token-file: tokens")
@@ -126,6 +130,7 @@ func TestATokenCannotHaveTwoRoles(t *testing.T) {
 }
 
 func TestTheAdminListenerServesARenewedCertificate(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	_, _, first := certificate(t, ".")
 	const file = "admin-tls-cert: cert.pem\nadmin-tls-key: key.pem"

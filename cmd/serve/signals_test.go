@@ -7,16 +7,19 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // Once the context has reported the first signal, the next one kills the process.
 func TestSecondSignalEndsTheProcess(t *testing.T) {
+	testkit.Slow(t)
 	if os.Getenv("ROLLCALL_SIGNALLED") != "" {
 		ctx := Signalled()
 		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM) // the parent checks how this process ends
 		<-ctx.Done()
 		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
-		<-time.After(10 * time.Second)
+		time.Sleep(10 * time.Second) // elapsed time is the subject: only a process that ignores the signal outlives it
 		os.Exit(0)
 	}
 	for range 5 {

@@ -12,6 +12,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -46,6 +47,7 @@ func TestEveryFieldOfAMappingIsRemembered(t *testing.T) {
 }
 
 func TestPeopleOfTheDirectoryCountAsStoredUsers(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	file, _ := issuerWithToken(t)
 	if err := ran(t, file, func(m *Main) {
@@ -66,6 +68,7 @@ func TestPeopleOfTheDirectoryCountAsStoredUsers(t *testing.T) {
 }
 
 func TestNodeRemembersItsUserIDSettings(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	file, token := issuerWithToken(t)
 	other := file + "\nuser-claim: name"
@@ -124,6 +127,7 @@ func TestNodeRemembersItsUserIDSettings(t *testing.T) {
 }
 
 func TestUsersIDsAreRememberedBeforeTheFirstWriteIsAnswered(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	file, token := issuerWithToken(t)
 	m := configured(t, file)
@@ -136,6 +140,7 @@ func TestUsersIDsAreRememberedBeforeTheFirstWriteIsAnswered(t *testing.T) {
 }
 
 func TestARemovedIssuerIsRemembered(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	issuer := func() string {
 		file, _ := issuerWithToken(t)

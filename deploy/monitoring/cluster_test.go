@@ -15,12 +15,13 @@ import (
 
 	"rollcall/client"
 	"rollcall/cluster/devca"
-	"rollcall/cmd/serve"
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 )
 
 // TestCluster starts three nodes with mutual TLS. Later steps count what earlier ones have done.
 func TestCluster(t *testing.T) {
+	testkit.Slow(t)
 	spans := startCollector(t)
 	nodes, warnings := startOnTime(t, spans.url)
 	t.Run("a healthy start warns of nothing", func(t *testing.T) {
@@ -31,15 +32,16 @@ func TestCluster(t *testing.T) {
 	t.Run("a publish is traced across nodes", func(t *testing.T) { traced(t, nodes, spans) })
 	t.Run("requests and sockets are counted", func(t *testing.T) { counted(t, nodes[1]) })
 
-	nodes[2].stop()
+	nodes[2].Stop(t)
 	text := awaitMetric(t, nodes[1], `rollcall_gossip_gone_total\{`)
 	t.Run("queries name what a node has", func(t *testing.T) { queriesMatch(t, parseMetrics(text)) })
 	t.Run("the docs list every metric", func(t *testing.T) { documented(t, parseMetrics(text)) })
-	t.Run("promtool accepts the metrics", func(t *testing.T) { promtool(t, text, "check", "metrics") })
 }
 
-func startCluster(t *testing.T, dir, collector string) (nodes []*node) {
+// startCluster starts processes, because gRPC has one logger for a process, which a node's start replaces.
+func startCluster(t *testing.T, collector string) (nodes []*nodetest.Node) {
 	t.Helper()
+	dir := t.TempDir()
 	secrets := devca.Request{
 		Dir: filepath.Join(dir, "secrets"), Cluster: "test", Now: time.Now(), Valid: 1000 * time.Hour,
 		Nodes: []devca.Node{{Name: "a"}, {Name: "b"}, {Name: "c"}},
@@ -47,16 +49,9 @@ func startCluster(t *testing.T, dir, collector string) (nodes []*node) {
 	testkit.Must(t, devca.Write(secrets))
 	var seeds []string
 	for _, n := range secrets.Nodes {
-		m := startNode(t, &serve.Flags{
-			Listen: "127.0.0.1:0", AdminListen: "127.0.0.1:0", Data: filepath.Join(dir, n.Name), Log: "json", Dev: true,
-			MaxSockets: 100, PerAddress: 100, Handshakes: 100, Ack: "2", MinCopies: 1,
-			TraceFlags: serve.TraceFlags{OTLPEndpoint: collector, TraceRatio: 1},
-			ClusterFlags: serve.ClusterFlags{
-				Cluster: "test", Roles: []string{"gateway", "presence"}, GossipListen: "127.0.0.1:0", Join: seeds,
-				Secrets: filepath.Join(secrets.Dir, n.Name),
-			},
-		})
-		nodes, seeds = append(nodes, m), append(seeds, m.Gossip)
+		m := nodetest.Start(t, append(seeds, "--data="+filepath.Join(dir, n.Name), "--log=json", "--dev", "--otlp-endpoint="+collector, "--trace-ratio=1",
+			"--cluster=test", "--gossip-listen=127.0.0.1:0", "--secrets="+filepath.Join(secrets.Dir, n.Name), "--drain-timeout=0s")...)
+		nodes, seeds = append(nodes, m), append(seeds, "--join="+m.Gossip)
 	}
 	for _, m := range nodes {
 		awaitMetric(t, m, `rollcall_copies_durability 3`)
@@ -70,27 +65,26 @@ var lateness = regexp.MustCompile(`does not answer|acknowledges nothing|in time|
 
 // startOnTime starts a cluster and returns the warnings of its start. If a node was late, the warnings
 // may be due to the machine, so it starts another cluster. The last attempt counts whatever happens.
-func startOnTime(t *testing.T, collector string) (nodes []*node, warnings []string) {
+func startOnTime(t *testing.T, collector string) (nodes []*nodetest.Node, warnings []string) {
 	t.Helper()
 	const attempts = 5
 	for attempt := 1; ; attempt++ {
-		dir := t.TempDir()
-		nodes = startCluster(t, dir, collector)
-		warnings, late := warningsIn(t, dir)
+		nodes = startCluster(t, collector)
+		warnings, late := warningsOf(t, nodes)
 		if !late || attempt == attempts {
 			return nodes, warnings
 		}
 		t.Logf("a node was late in attempt %d of %d: %s", attempt, attempts, warnings)
 		for _, n := range nodes {
-			n.stop()
+			n.Stop(t)
 		}
 	}
 }
 
-// warningsIn returns the unexpected lines of the nodes' logs, and whether one says that a node was late.
-func warningsIn(t *testing.T, dir string) (warnings []string, late bool) {
+// warningsOf returns the unexpected lines of the nodes' logs, and whether one says that a node was late.
+func warningsOf(t *testing.T, nodes []*nodetest.Node) (warnings []string, late bool) {
 	t.Helper()
-	for line := range strings.Lines(read(t, dir+"/a.log") + read(t, dir+"/b.log") + read(t, dir+"/c.log")) {
+	for line := range strings.Lines(nodes[0].Log.String() + nodes[1].Log.String() + nodes[2].Log.String()) {
 		var entry struct{ Level, Msg string }
 		testkit.Must(t, json.Unmarshal([]byte(line), &entry))
 		late = late || lateness.MatchString(entry.Msg)
@@ -101,7 +95,7 @@ func warningsIn(t *testing.T, dir string) (warnings []string, late bool) {
 	return warnings, late
 }
 
-func counted(t *testing.T, m *node) {
+func counted(t *testing.T, m *nodetest.Node) {
 	for path, route := range map[string]string{
 		"/v1/presence?user=private":    "GET /v1/presence",
 		"/beta/users/private/presence": "/v1.0/users/{id}/presence",
@@ -119,43 +113,25 @@ func counted(t *testing.T, m *node) {
 	awaitMetric(t, m, `rollcall_store_disk_free_bytes [1-9]`)
 }
 
-func dial(t *testing.T, m *node, user string) *client.Client {
+func dial(t *testing.T, m *nodetest.Node, user string) *client.Client {
 	t.Helper()
-	c, err := client.Dial(t.Context(), client.Config{Server: m.URL, Token: client.StaticToken(token(t, m, user))})
+	c, err := client.Dial(t.Context(), client.Config{Server: m.URL, Token: client.StaticToken(nodetest.Token(t, m.URL, user))})
 	testkit.Must(t, err)
 	t.Cleanup(func() { testkit.Must(t, c.Close()) })
 	return c
 }
 
-func token(t *testing.T, m *node, user string) string {
-	t.Helper()
-	var grant struct {
-		Token string `json:"access_token"`
-	}
-	testkit.Must(t, json.Unmarshal([]byte(call(t, "GET", m.URL+"/dev/token?user="+user, "")), &grant))
-	return grant.Token
-}
-
 // awaitMetric returns all of /metrics once a line begins with the pattern.
-func awaitMetric(t *testing.T, m *node, pattern string) (text string) {
+func awaitMetric(t *testing.T, m *nodetest.Node, pattern string) (text string) {
 	t.Helper()
 	line := regexp.MustCompile("(?m)^" + pattern)
-	if !within(2*time.Minute, func() bool {
-		text = call(t, "GET", m.Admin+"/metrics", "")
-		return line.MatchString(text)
-	}) {
-		t.Fatalf("no %s in\n%s", pattern, text)
-	}
-	return text
-}
-
-func within(d time.Duration, ok func() bool) bool {
-	for deadline := time.Now().Add(d); !ok(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			return false
+	testkit.Await(t, func() error {
+		if text = call(t, "GET", m.Admin+"/metrics", ""); !line.MatchString(text) {
+			return fmt.Errorf("no %s in\n%s", pattern, text)
 		}
-	}
-	return true
+		return nil
+	})
+	return text
 }
 
 func call(t *testing.T, method, url, body string, header ...string) string {

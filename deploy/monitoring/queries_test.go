@@ -2,10 +2,6 @@ package monitoring_test
 
 import (
 	"encoding/json"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -69,32 +65,6 @@ func TestEachAlertHasARunbookAndATest(t *testing.T) {
 		if !strings.Contains(tests, `"`+r.Alert+`"`) {
 			t.Errorf("%s has no test", r.Alert)
 		}
-	}
-}
-
-func TestAlertsFire(t *testing.T) { promtool(t, "", "test", "rules", "alerts_test.yaml") }
-
-func TestDashboardIsPromQL(t *testing.T) {
-	lines := []string{"groups:\n- name: dashboard\n  rules:"}
-	targets, _ := dashboard(t)
-	for i, q := range targets {
-		lines = append(lines, fmt.Sprintf("  - {record: query%d, expr: %q}", i, strings.ReplaceAll(q.Expr, "$__rate_interval", "1m")))
-	}
-	file := filepath.Join(t.TempDir(), "rules.yaml")
-	testkit.Must(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600))
-	promtool(t, "", "check", "rules", file)
-}
-
-func promtool(t *testing.T, input string, args ...string) {
-	t.Helper()
-	program := os.Getenv("PROMTOOL")
-	if program == "" {
-		t.Skip("PROMTOOL is not set: make monitoring fetches it") //nolint:forbidigo // CI runs it in make monitoring
-	}
-	c := exec.CommandContext(t.Context(), program, args...)
-	c.Stdin = strings.NewReader(input)
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Errorf("promtool %v: %v\n%s", args, err, out)
 	}
 }
 

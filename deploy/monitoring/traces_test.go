@@ -2,6 +2,7 @@ package monitoring_test
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,6 +16,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/client"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 	"rollcall/presence"
 )
 
@@ -105,7 +108,13 @@ func (c *collector) await(t *testing.T, parent string, publish func(try int)) {
 	t.Helper()
 	for try := range 30 {
 		publish(try)
-		if within(4*time.Second, func() bool { return c.complete(parent) }) {
+		err := testkit.Poll(4*time.Second, func() error {
+			if !c.complete(parent) {
+				return errors.New("no trace is complete")
+			}
+			return nil
+		})
+		if err == nil {
 			return
 		}
 	}
@@ -115,17 +124,15 @@ func (c *collector) await(t *testing.T, parent string, publish func(try int)) {
 }
 
 // traced publishes through two nodes, of which one at least is not the user's owner.
-func traced(t *testing.T, nodes []*node, c *collector) {
+func traced(t *testing.T, nodes []*nodetest.Node, c *collector) {
 	for _, m := range nodes {
 		watcher := dial(t, m, "bob")
-		if !within(2*time.Minute, func() bool { return watcher.Watch(t.Context(), alice) == nil }) {
-			t.Fatal("the watch is refused")
-		}
+		testkit.Await(t, func() error { return watcher.Watch(t.Context(), alice) })
 	}
 	c.await(t, callerSpan, func(try int) {
 		t.Log(call(t, "POST", nodes[0].URL+"/v1.0/me/presence/setStatusMessage",
 			fmt.Sprintf(`{"statusMessage":{"message":{"content":"%s %d","contentType":"text"}}}`, note, try),
-			"Authorization", "Bearer "+token(t, nodes[0], "alice"), "Content-Type", "application/json",
+			"Authorization", "Bearer "+nodetest.Token(t, nodes[0].URL, "alice"), "Content-Type", "application/json",
 			"traceparent", fmt.Sprintf("00-%032x-%s-01", try+1, callerSpan)))
 	})
 	device := dial(t, nodes[1], "alice")

@@ -6,9 +6,7 @@ package gatewaytest
 
 import (
 	"cmp"
-	"context"
 	"log/slog"
-	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -16,6 +14,7 @@ import (
 	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
+	"rollcall/internal/testkit/nodetest/fromconfig"
 	"rollcall/persistence"
 )
 
@@ -42,47 +41,11 @@ type Node struct {
 // Start runs a node until the test ends.
 func Start(t testing.TB, o Options) *Node {
 	t.Helper()
-	n, key := &Node{}, o.Dir+".dev-key"
-	if o.Dir == "" {
-		o.Dir, key = t.TempDir(), ""
-	}
-	if o.Listen == "" {
-		o.Listen = "127.0.0.1:0"
-	}
-	public, admin := listen(t, o.Listen), listen(t, "127.0.0.1:0")
-	n.URL, n.Admin = "http://"+public.Addr().String(), "http://"+admin.Addr().String()
-	var err error
-	n.Issuer, err = devissuer.New(devissuer.Config{KeyFile: key, URL: n.URL + "/dev", Audience: gateway.Audience, Now: o.Now})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.Node, err = gateway.Start(context.Background(), gateway.Config{
-		Server: gateway.ServerConfig{Public: public, Admin: admin},
-		Store: persistence.Config{
-			Dir: o.Dir, NoSync: true, Ballast: -1,
-			Fatal: func(err error) { t.Error("storage failed:", err) },
-		},
-		Base: n.URL, Issuer: n.Issuer, Graph: o.Graph, Limits: o.Limits, Origins: o.Origins, Cluster: o.Cluster, Now: o.Now,
-		Log: cmp.Or(o.Log, slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))),
+	n := fromconfig.Start(t, gateway.Config{
+		Server: gateway.ServerConfig{Public: fromconfig.Listen(t, cmp.Or(o.Listen, "127.0.0.1:0"))}, Store: persistence.Config{Dir: o.Dir},
+		Graph: o.Graph, Limits: o.Limits, Origins: o.Origins, Cluster: o.Cluster, Now: o.Now, Log: o.Log,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Close(); err != nil {
-			t.Error("closing the node:", err)
-		}
-	})
-	return n
-}
-
-func listen(t testing.TB, address string) net.Listener {
-	t.Helper()
-	l, err := gateway.Listen(address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
+	return &Node{Node: n.Node, URL: n.URL, Admin: n.Admin, Issuer: n.Issuer}
 }
 
 // User returns a token with all delegated scopes for a demo user.

@@ -2,7 +2,6 @@ package company_test
 
 import (
 	"io"
-	"log/slog"
 	"maps"
 	"net/http"
 	"strings"
@@ -14,7 +13,7 @@ import (
 	"rollcall/internal/directory"
 	"rollcall/internal/node"
 	"rollcall/internal/testkit"
-	"rollcall/persistence"
+	"rollcall/internal/testkit/nodetest/fromconfig"
 	"rollcall/presence"
 	"rollcall/web"
 )
@@ -28,19 +27,8 @@ type member struct {
 }
 
 func start(t *testing.T, now func() time.Time, cluster *node.ClusterConfig) member {
-	public, err := node.Listen("127.0.0.1:0")
-	testkit.Must(t, err)
-	url := "http://" + public.Addr().String()
-	issuer, err := devissuer.New(devissuer.Config{URL: url + "/dev", Audience: node.Audience, Now: now})
-	testkit.Must(t, err)
-	n, err := node.Start(t.Context(), node.Config{
-		Server: node.ServerConfig{Public: public}, Base: url, Issuer: issuer, Page: web.Handler(), Now: now, Cluster: cluster,
-		Store: persistence.Config{Dir: t.TempDir(), NoSync: true, Ballast: -1},
-		Log:   slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
-	})
-	testkit.Must(t, err)
-	t.Cleanup(func() { testkit.Must(t, n.Close()) })
-	return member{n, t, url}
+	n := fromconfig.Start(t, node.Config{Page: web.Handler(), Now: now, Cluster: cluster})
+	return member{n.Node, t, n.URL}
 }
 
 func (m member) call(method, path, site string) (status int, body string) {
@@ -79,10 +67,9 @@ func (m member) online() map[presence.UserID]presence.Activity {
 	return all
 }
 
-func TestCompanyExistsOnlyOnRequestAndStopsAfterIt(t *testing.T) {
+func TestCompanyExistsOnlyOnRequest(t *testing.T) {
 	t.Parallel()
-	var ahead atomic.Int64
-	m := start(t, func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }, nil)
+	m := start(t, nil, nil)
 	m.call("GET", "/", "none")
 	if _, body := m.call("GET", "/session/config", "same-origin"); !strings.Contains(body, `"development":true`) || !strings.Contains(body, `"login":"alice"`) {
 		t.Errorf("the page's configuration is %s", body)
@@ -93,7 +80,13 @@ func TestCompanyExistsOnlyOnRequestAndStopsAfterIt(t *testing.T) {
 	if len(m.people()) > 0 || m.HasUsers() {
 		t.Fatal("there are users before the page has asked")
 	}
+}
 
+func TestCompanyIsSimulatedAndStopsAfterTheRequest(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	var ahead atomic.Int64
+	m := start(t, func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }, nil)
 	m.ask()
 	entries, simulated, photos := m.Front.Directory.Of(devissuer.HomeTenant), 0, 0
 	for _, p := range m.people() {
@@ -130,7 +123,7 @@ func TestCompanyExistsOnlyOnRequestAndStopsAfterIt(t *testing.T) {
 	testkit.Eventually(t, "the simulation has stopped", func() bool {
 		before = m.online()
 		ahead.Add(int64(3 * time.Minute))
-		time.Sleep(1500 * time.Millisecond) // longer than a step
+		time.Sleep(1500 * time.Millisecond) // elapsed time is the subject: a running simulation takes a step meanwhile
 		return maps.Equal(before, m.online())
 	})
 	m.ask()
@@ -138,6 +131,7 @@ func TestCompanyExistsOnlyOnRequestAndStopsAfterIt(t *testing.T) {
 }
 
 func TestCompanyInACluster(t *testing.T) {
+	testkit.Slow(t)
 	first := start(t, nil, &node.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
 	seed, _ := first.Membership()
 	second := start(t, nil, &node.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{seed.Gossip}})

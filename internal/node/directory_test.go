@@ -4,32 +4,23 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 	"rollcall/presence"
 )
 
 // A node that joins has the directory when it is ready. A large change and an erasure reach it over real connections.
 func TestTheDirectoryInACluster(t *testing.T) {
+	testkit.Slow(t)
 	start := func(join ...string) *gatewaytest.Node {
 		return gatewaytest.Start(t, gatewaytest.Options{
 			Cluster: &gateway.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join},
 		})
-	}
-	await := func(what string, done func() bool) {
-		t.Helper()
-		for deadline := time.Now().Add(time.Minute); !done(); <-time.After(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("waiting for", what)
-			}
-		}
-	}
-	ready := func(n *gatewaytest.Node) {
-		await("readiness", func() bool { return call(t, http.MethodGet, n.Admin+"/readyz", "", "").status == http.StatusOK })
 	}
 	const people = 200
 	home := devissuer.HomeTenant
@@ -48,16 +39,16 @@ func TestTheDirectoryInACluster(t *testing.T) {
 	}
 
 	first := start()
-	ready(first)
+	nodetest.AwaitReady(t, first.Admin)
 	if _, err := first.Front.Directory.Apply(t.Context(), home, all("junior")); err != nil {
 		t.Fatal(err)
 	}
 	m, _ := first.Membership()
 	second := start(m.Gossip)
-	ready(second)
+	nodetest.AwaitReady(t, second.Admin)
 	has(second, "junior", people)
 
-	await("both members", func() bool { return len(first.Front.Actors.Table().Members) == 2 })
+	testkit.Eventually(t, "both members", func() bool { return len(first.Front.Actors.Table().Members) == 2 })
 	if _, err := first.Front.Directory.Apply(t.Context(), home, all("senior")); err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 )
 
 const maxWait = 20 * time.Second
@@ -58,6 +59,7 @@ var limitRows = map[string]func(*testing.T, *gatewaytest.Node){
 		}
 	},
 	"header-time": func(t *testing.T, n *gatewaytest.Node) {
+		testkit.Slow(t)
 		began := time.Now()
 		if head := exchange(t, n.URL, "GET /livez HTTP/1.1\r\n"); head != "" {
 			t.Errorf("half a header was answered %q", head)
@@ -76,6 +78,7 @@ var limitRows = map[string]func(*testing.T, *gatewaytest.Node){
 		}
 	},
 	"body-time": func(t *testing.T, n *gatewaytest.Node) {
+		testkit.Slow(t)
 		head := exchange(t, n.URL, "POST /v1/publish HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer "+n.User(t, "alice")+
 			"\r\nContent-Length: 10\r\n\r\n{")
 		if !strings.Contains(head, " 408 ") {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/node"
+	"rollcall/internal/testkit"
 	"rollcall/persistence"
 )
 
@@ -202,10 +204,11 @@ func TestPolicyIsGuarded(t *testing.T) {
 		"a time out of bounds":  {"PUT", policyURL(n.URL), n.App(t), `{"grace":"PT1S"}`, 400, "bad_request", "grace"},
 		"a quota above the top": {"PUT", policyURL(n.URL), n.App(t), `{"quotas":{"endpoints":21}}`, 400, "bad_request", "endpoints"},
 	} {
-		r := call(t, tt.method, tt.url, tt.token, tt.body)
-		for ; r.code() == "rate_limited"; r = call(t, tt.method, tt.url, tt.token, tt.body) {
-			<-time.After(50 * time.Millisecond) // the table has more requests than the rate limit allows at once
-		}
+		var r reply
+		testkit.Eventually(t, "the rate limit admits a request", func() bool { // the table has more than it allows at once
+			r = call(t, tt.method, tt.url, tt.token, tt.body)
+			return r.code() != "rate_limited"
+		})
 		if r.status != tt.status || r.code() != tt.code || !strings.Contains(r.body, tt.names) {
 			t.Errorf("%s: %d %s", name, r.status, r.body)
 		}
@@ -261,16 +264,12 @@ func TestChangesThatFellDueWhileTheNodeWasDownAreAnnounced(t *testing.T) {
 	moved = 6 * time.Minute
 	n = gatewaytest.Start(t, gatewaytest.Options{Dir: dir, Now: func() time.Time { return time.Now().Add(moved) }})
 	want := `"activity":"Inactive"` // the call has ended, the other session has faded
-	for deadline := time.Now().Add(maxWait); ; {
-		r := call(t, http.MethodGet, n.URL+"/v1/changes?after=start", n.App(t), "")
-		if strings.Contains(r.body, want) {
-			return
+	testkit.Await(t, func() error {
+		if r := call(t, http.MethodGet, n.URL+"/v1/changes?after=start", n.App(t), ""); !strings.Contains(r.body, want) {
+			return fmt.Errorf("the feed has no %s: %s", want, r.body)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the feed has no %s: %s", want, r.body)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 func TestFailedStartLeavesNothingRunning(t *testing.T) {

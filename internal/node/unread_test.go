@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 )
 
 func wantBody(t *testing.T, r reply, part string) {
@@ -37,6 +38,7 @@ func routesIn(t *testing.T, file, prefix string) (routes [][2]string) {
 }
 
 func TestAdminRoutesRefuseOrReportUnknownParameters(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	for _, route := range routesIn(t, "../admin/api.go", "/admin/v1/") {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"html"
 	"io"
-	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -26,6 +25,7 @@ import (
 	"rollcall/internal/node"
 	"rollcall/internal/signin"
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest/fromconfig"
 	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/web"
@@ -183,17 +183,11 @@ type setup struct {
 
 func start(t *testing.T, p *provider, s setup) *member {
 	t.Helper()
-	public, err := node.Listen("127.0.0.1:0")
-	testkit.Must(t, err)
 	verifier, err := auth.New(t.Context(), auth.Config{
 		Issuers: []string{p.URL}, Audiences: []string{audience, clientID}, Access: map[string]auth.Access{p.URL: s.access}, Now: p.now,
 	})
 	testkit.Must(t, err)
-	c := node.Config{
-		Server: node.ServerConfig{Public: public}, Base: "http://" + public.Addr().String(), Verifier: verifier, Cluster: s.cluster,
-		Store: persistence.Config{Dir: cmp.Or(s.dir, t.TempDir()), NoSync: true, Ballast: -1},
-		Log:   slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
-	}
+	c := node.Config{Verifier: verifier, Cluster: s.cluster, Store: persistence.Config{Dir: s.dir}}
 	if s.cluster == nil {
 		c.Now = p.now
 	}
@@ -203,10 +197,8 @@ func start(t *testing.T, p *provider, s setup) *member {
 			Scopes: []string{"Presence.Read.All", "openid"}, Parameters: url.Values{"audience": {audience}},
 		}
 	}
-	n, err := node.Start(t.Context(), c)
-	testkit.Must(t, err)
-	t.Cleanup(func() { testkit.Must(t, n.Close()) })
-	return &member{n, c.Base}
+	n := fromconfig.Start(t, c)
+	return &member{n.Node, n.URL}
 }
 
 // join adds a node to a cluster, which may be empty, and waits until all members are ready and know each other.

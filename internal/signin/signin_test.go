@@ -114,6 +114,7 @@ func TestIDTokenServesIfTheAccessTokenCannot(t *testing.T) {
 }
 
 func TestSessionLastsForMonthsAndOverRestarts(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p, dir := newProvider(t, quirks{refreshSize: 8192}), t.TempDir()
 	m := start(t, p, setup{dir: dir})
@@ -240,6 +241,7 @@ func TestNamesReachTheDirectory(t *testing.T) {
 }
 
 func TestSessionsInACluster(t *testing.T) {
+	testkit.Slow(t)
 	p := newProvider(t, quirks{life: time.Nanosecond}) // every request is a renewal
 	members := join(t, p, join(t, p, nil, setup{}), setup{})
 	members = join(t, p, members, setup{noPage: true})

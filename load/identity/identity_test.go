@@ -14,6 +14,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
@@ -130,6 +131,7 @@ func TestDev(t *testing.T) {
 }
 
 func TestCommand(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	i := NewIssuer("http://127.0.0.1:1", mustKey(t), needs(3))
 	var tokens []string

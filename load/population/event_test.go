@@ -90,6 +90,7 @@ func TestDisturbances(t *testing.T) {
 // Everybody's day begins with a login and ends with a logout; in between every
 // publish changes something.
 func TestDay(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	p := Generate(office, 2)

@@ -22,6 +22,7 @@ var office = Config{
 }
 
 func TestSameSeedSamePeople(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	print := func(seed uint64) string {

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/report"
@@ -67,6 +68,7 @@ func (r *trio) change(user int32, version uint64, s population.State) int64 {
 func (r *trio) count(name string) int64 { return r.recorder.Total(r.now).Counts[name] }
 
 func TestClientsOfAFaultedNodeAreNotBystanders(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	r := newTrio(t)
 	if n := r.change(0, 20, population.Busy); n != 2 {
@@ -173,6 +175,7 @@ func TestWorstLoginRateCountsOnlyWhilePeopleWait(t *testing.T) {
 
 // The node answers no publish after the logins, so it never recovers during the run.
 func TestRecoveryFromASurge(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.mute = func(i int) bool { return i > 20 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/scenario"
@@ -28,6 +29,7 @@ func TestLoginsThatNeverCompleteTimeOut(t *testing.T) {
 
 // With a limit of one login in flight, devices log in one after another.
 func TestConcurrentLoginsAreLimited(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Connect.Over, s.Connect.InFlight = 0, 1 })

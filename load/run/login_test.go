@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
 	"rollcall/load/socket"
 )
 
 func TestAFirstLoginOfAnApplicationIsRefused(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	to, err := socket.ParseTarget(n.URL, nil)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/report"
@@ -42,6 +43,7 @@ func finished(t *testing.T, number int, version uint64, deliveries int, took tim
 }
 
 func TestMerge(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	a, _ := finished(t, 1, 7, 995, time.Millisecond)
 	b, behind := finished(t, 2, 6, 5, 2*time.Millisecond)

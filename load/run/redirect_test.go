@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/scenario"
@@ -15,6 +16,7 @@ import (
 
 // A retryable error leads to a retry and does not count as a refusal.
 func TestTemporaryErrorsAreRetried(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.code, n.refuse = "outcome_unknown", func(i int) bool { return i > 20 && i%5 == 0 }
@@ -30,6 +32,7 @@ func TestTemporaryErrorsAreRetried(t *testing.T) {
 
 // A publish is sent again if its connection ends before the response.
 func TestPublishesOfLostConnectionsAreRepeated(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.mute = func(i int) bool {
@@ -53,6 +56,7 @@ func TestPublishesOfLostConnectionsAreRepeated(t *testing.T) {
 
 // Login latency counts from the first attempt, even if the node accepts connections and then closes them.
 func TestLoginLatencyCountsFromTheFirstAttempt(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	first, tries := map[string]time.Time{}, map[string]int{}
@@ -77,6 +81,7 @@ func TestLoginLatencyCountsFromTheFirstAttempt(t *testing.T) {
 
 // A closing node redirects its clients, and all of them reach the other node without a failed attempt.
 func TestHintsAreFollowed(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	leaving, staying := newFake(t), newFake(t)
 	staying.version = 1_000_000 // so that its states are newer
@@ -134,6 +139,7 @@ func TestHintsThatAreNotFollowed(t *testing.T) {
 
 // A token that is about to expire is replaced without reconnecting.
 func TestTokensAreRenewed(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.welcomed = func(p *peer) {
@@ -147,6 +153,7 @@ func TestTokensAreRenewed(t *testing.T) {
 
 // A new session's snapshot may be older than the device's version. Within a session, versions must rise.
 func TestOutdatedSnapshotsAreCountedSeparately(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.mute = func(i int) bool {
@@ -196,6 +203,7 @@ func TestEventStreamResendsItsWatchList(t *testing.T) {
 
 // In a simulated outage the node notices nothing until the device reconnects.
 func TestALostNetworkIsSilent(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	back := 0

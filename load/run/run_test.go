@@ -1,16 +1,21 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math"
+	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/identity"
 	"rollcall/load/population"
 	"rollcall/load/report"
@@ -19,7 +24,13 @@ import (
 	"rollcall/messages"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// The tests mostly wait, so more of them can run at once than there are cores. The command line overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
+	goleak.VerifyTestMain(m)
+}
 
 // plain is an identity.People whose tokens are the users' names.
 type plain []identity.User
@@ -61,6 +72,7 @@ func configFor(t *testing.T, n *fakeNode, change func(*scenario.Scenario)) Confi
 }
 
 func TestCorrectNodeShowsNoErrors(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) {
@@ -91,6 +103,7 @@ func TestCorrectNodeShowsNoErrors(t *testing.T) {
 
 // Each kind of misbehaviour of a node is detected and counted under its own name.
 func TestFaultsAreFound(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	old := &messages.PresenceItem{}
 	for want, plant := range map[string]func(*fakeNode){
@@ -139,6 +152,7 @@ func TestFaultsAreFound(t *testing.T) {
 
 // All watches of a device that cannot reconnect count as lost.
 func TestWatchesOfADisconnectedDeviceAreLost(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) {
@@ -150,6 +164,7 @@ func TestWatchesOfADisconnectedDeviceAreLost(t *testing.T) {
 }
 
 func TestClosedLoopKeepsItsPause(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) {
@@ -167,6 +182,7 @@ func TestClosedLoopKeepsItsPause(t *testing.T) {
 }
 
 func TestMeasuredLoginsAndADay(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) {
@@ -190,6 +206,7 @@ func TestMeasuredLoginsAndADay(t *testing.T) {
 }
 
 func TestSlowClientsAreExcludedFromTheFigures(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Slow = scenario.Slow{Silent: 0.2, Stopped: 0.2} })
@@ -207,11 +224,13 @@ func TestRunWithoutANodeCanBeCancelled(t *testing.T) {
 	r := New(Config{Scenario: &s, People: people, Identity: users, Targets: []socket.Target{target}})
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
-	go func() { // ends with ctx
-		for ctx.Err() == nil && r.recorder.Codes()["connection_refused"] == 0 {
-			<-time.After(time.Millisecond)
-		}
-		cancel(errors.New("enough"))
+	go func() {
+		cancel(cmp.Or(testkit.Poll(testkit.MaxWait, func() error {
+			if r.recorder.Codes()["connection_refused"] == 0 {
+				return errors.New("no connection was refused")
+			}
+			return nil
+		}), errors.New("enough")))
 	}()
 	if _, err := r.Do(ctx); err == nil || !strings.Contains(err.Error(), "enough") {
 		t.Errorf("%v, codes %v", err, r.recorder.Codes())
@@ -220,6 +239,7 @@ func TestRunWithoutANodeCanBeCancelled(t *testing.T) {
 
 // The node still has watch lists of the same length from another test with the same users.
 func TestListsOfAnotherTestAreReplaced(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.kept = make([]string, 19)
@@ -231,6 +251,7 @@ func TestListsOfAnotherTestAreReplaced(t *testing.T) {
 
 // A change that never arrives is recorded with the time waited for it, so that a dying node does not look fast.
 func TestMissingChangesCountInTheLatencies(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.mute = func(i int) bool {
@@ -254,6 +275,7 @@ func TestMissingChangesCountInTheLatencies(t *testing.T) {
 
 // A publish that a watcher has not received stays in flight.
 func TestClosedLoopWaitsForWatchers(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	const swallowed = 6
@@ -277,6 +299,7 @@ func TestClosedLoopWaitsForWatchers(t *testing.T) {
 
 // Measurements from the warm-up are discarded.
 func TestWarmupDoesNotCount(t *testing.T) {
+	testkit.Slow(t)
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Duration, s.Warmup = 6*time.Second, 2*time.Second })
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/report"
@@ -25,6 +26,7 @@ func objectives(t *testing.T, texts ...string) (all []scenario.Objective) {
 }
 
 func TestRunWithoutLoadIsInvalid(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for want, a := range map[string]population.Activity{
 		"no device became ready": {Kind: population.KindDay, Start: 22 * time.Hour, Speed: 1},
@@ -41,6 +43,7 @@ func TestRunWithoutLoadIsInvalid(t *testing.T) {
 
 // The node stalls from the load's first publish to the end and answers nothing.
 func TestStalledNodeShowsAsStaleness(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n, over := newFake(t), make(chan struct{})
 	defer close(over)
@@ -58,6 +61,7 @@ func TestStalledNodeShowsAsStaleness(t *testing.T) {
 
 // One device is locked out while the others publish. The changes that it gets afterwards include that wait.
 func TestChangesAfterALostConnectionAreTimed(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.mute = func(i int) bool {
@@ -80,6 +84,7 @@ func TestChangesAfterALostConnectionAreTimed(t *testing.T) {
 }
 
 func TestTheSeriesHasEverySample(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Activity.InputEvery = 100 * time.Millisecond })
@@ -143,6 +148,7 @@ func TestBottleneckKind(t *testing.T) {
 
 // The node starts refusing publishes during the third step.
 func TestARampReportsTheLastRateThatHeld(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
 	n.refuse = func(i int) bool { return i > 20+80 }

@@ -26,6 +26,7 @@ func about(got, want int) bool { return math.Abs(float64(got-want)) <= 0.12*floa
 
 // One second of the load simulates an hour, starting on Friday at 00:00.
 func TestShiftsDecideWhichUsersAreLoggedIn(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	s, p, events := played(t, `duration: 48s
@@ -66,6 +67,7 @@ activity:
 
 // One second of the load simulates a minute.
 func TestMeetingsAndCalls(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	const day = "duration: 240s\nactivity: {kind: day, start: '09:00', shifts: [{start: '07:30', end: '17:00', "

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // serve answers as a node of a cluster of three does, until SIGTERM.
@@ -62,19 +64,19 @@ func standIns(t *testing.T, nodes int) *Fleet {
 // threads.
 func soon(t *testing.T, n *Node, answers bool) bool {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); {
+	return testkit.Poll(20*time.Second, func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		err := Ready(ctx, n.URL)
-		cancel()
-		if (err == nil) == answers {
-			return true
+		defer cancel()
+		if (Ready(ctx, n.URL) == nil) != answers {
+			return errors.New("no change")
 		}
-	}
-	return false
+		return nil
+	}) == nil
 }
 
 // Each fault has its effect on the node, and a requested exit is not reported as a failure.
 func TestFaultsOfANode(t *testing.T) {
+	testkit.Slow(t)
 	f := standIns(t, 3)
 	for i, n := range f.Nodes {
 		log, err := os.ReadFile(n.Log)

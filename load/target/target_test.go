@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"rollcall/internal/testkit"
 )
 
 // standIn is the environment variable that makes the test binary act as a fake node.
@@ -109,6 +111,7 @@ func TestPolicyIsRefusedWithTheReason(t *testing.T) {
 }
 
 func TestPortsOfNodesDiffer(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for range 20 {
 		free, err := freePorts(100)

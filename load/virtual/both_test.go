@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/population"
 	"rollcall/load/report"
 	"rollcall/load/run"
@@ -15,6 +16,7 @@ import (
 // Two hundred users watch each other, half on sockets and half on virtual endpoints. All lose their connection once,
 // and phones repeatedly, yet no change is lost.
 func TestBothKindsOfClientsInOneGraph(t *testing.T) {
+	testkit.Slow(t)
 	o := play(t, func(s *scenario.Scenario) {
 		s.Population.Virtual, s.Population.Mobile = 0.5, 0.3
 		s.Disturb.Storms = []population.Storm{{At: 500 * time.Millisecond, Share: 1, Away: 100 * time.Millisecond, Spread: 200 * time.Millisecond}}
@@ -40,6 +42,7 @@ func TestBothKindsOfClientsInOneGraph(t *testing.T) {
 // Virtual devices can be slow consumers too. Those that do not acknowledge or read get nothing more, and other devices
 // are unaffected.
 func TestSlowVirtualDevicesDoNotAffectOthers(t *testing.T) {
+	testkit.Slow(t)
 	o := play(t, func(s *scenario.Scenario) {
 		s.Population.Virtual = 1
 		s.Slow = scenario.Slow{Silent: 0.2, Stopped: 0.2}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/testkit"
 	"rollcall/load/identity"
 	"rollcall/load/population"
 	"rollcall/load/virtual"
@@ -68,6 +69,7 @@ func attach(t *testing.T, g *virtual.Gateway, h virtual.Hello) (*device, *actors
 // A virtual device receives another's publishes through the node that owns both users. After resuming, it gets the
 // changes that it missed or did not acknowledge.
 func TestVirtualEndpointReceivesAndResumes(t *testing.T) {
+	testkit.Slow(t)
 	h := atHome(t, 3)
 	g := h.gateway(t)
 	watcher, link, w := attach(t, g, virtual.Hello{User: 0, Endpoint: "load-Desktop", Device: presence.Desktop})
@@ -128,6 +130,7 @@ func TestVirtualEndpointReceivesAndResumes(t *testing.T) {
 
 // A virtual endpoint is refused the same requests as a socket client.
 func TestVirtualEndpointGetsTheSameRefusals(t *testing.T) {
+	testkit.Slow(t)
 	h := atHome(t, 600)
 	g := h.gateway(t)
 	d, link, _ := attach(t, g, virtual.Hello{User: 0, Endpoint: "load-Desktop"})

@@ -1,8 +1,6 @@
 package virtual_test
 
 import (
-	"context"
-	"log/slog"
 	"path/filepath"
 	"testing"
 	"time"
@@ -13,9 +11,9 @@ import (
 	"rollcall/gateway"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/testkit/nodetest/fromconfig"
 	"rollcall/load/identity"
 	"rollcall/load/virtual"
-	"rollcall/persistence"
 )
 
 func TestMain(m *testing.M) {
@@ -57,28 +55,13 @@ func atHome(t testing.TB, users int) *home {
 	if err != nil {
 		t.Fatal(err)
 	}
-	public, err := gateway.Listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := &home{url: "http://" + public.Addr().String(), secrets: filepath.Join(dir, "gateway")}
-	h.issuer = identity.NewIssuer(keys.URL, key, identity.Needs{Seed: 1, Tenant: make([]int32, users)})
-	h.Node, err = gateway.Start(context.Background(), gateway.Config{
-		Server: gateway.ServerConfig{Public: public}, Base: h.url, Verifier: verifier,
-		Store:   persistence.Config{Dir: filepath.Join(dir, "data"), NoSync: true, Ballast: -1},
-		Limits:  front.Limits{PerAddress: 2000},
-		Cluster: &gateway.ClusterConfig{Name: clusterName, Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Secrets: filepath.Join(dir, "node")},
-		Log:     slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})),
+	n := fromconfig.Start(t, gateway.Config{
+		Verifier: verifier,
+		Limits:   front.Limits{PerAddress: 2000},
+		Cluster:  &gateway.ClusterConfig{Name: clusterName, Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Secrets: filepath.Join(dir, "node")},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := h.Close(); err != nil {
-			t.Error("closing the node:", err)
-		}
-	})
-	return h
+	issuer := identity.NewIssuer(keys.URL, key, identity.Needs{Seed: 1, Tenant: make([]int32, users)})
+	return &home{Node: n.Node, url: n.URL, issuer: issuer, secrets: filepath.Join(dir, "gateway")}
 }
 
 // joining returns the configuration of a load gateway that joins h.

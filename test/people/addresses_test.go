@@ -54,6 +54,7 @@ func TestSharedAddressNamesNobody(t *testing.T) {
 }
 
 func TestAddressKeepsItsMeaningWhereUsersHaveNames(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := start(t, nil)
 	for issuer, tenant := range map[string]presence.TenantID{mailIssuer: mailTenant, nameIssuer: nameTenant} {
@@ -68,15 +69,16 @@ func TestAddressKeepsItsMeaningWhereUsersHaveNames(t *testing.T) {
 		if issuer == mailIssuer { // the entry has an id that no token can have
 			bert = "bert@example.com"
 		}
-		me := sign(claims{"iss": issuer, "sub": "me@example.com", "email": "me@example.com", "scp": userScopes})
+		reader := func(name string) string { // each reader has a rate limit of its own
+			return sign(claims{"iss": issuer, "sub": "reader-" + name, "email": "reader-" + name, "scp": userScopes})
+		}
 		for text, name := range map[string]string{
 			"Ada@example.com": "Ada@example.com", "ADA@example.com": "Ada@example.com", "name:ADA@example.com": "ADA@example.com",
 			"bert@example.com": bert, "cleo@example.com": "cleo@example.com", "new@example.com": "new@example.com",
 		} {
-			n.has(n.post("/v1/ids", me, `{"users":["`+text+`"]}`), id(name).MRI)
-			time.Sleep(100 * time.Millisecond) // the rate of reads
+			n.has(n.post("/v1/ids", reader(text), `{"users":["`+text+`"]}`), id(name).MRI)
 		}
-		n.has(n.get("/v1/presence?user=ada@example.com,new@example.com", me), `"userName":"ada@example.com"},.*"unknown":true`)
+		n.has(n.get("/v1/presence?user=ada@example.com,new@example.com", reader("me@example.com")), `"userName":"ada@example.com"},.*"unknown":true`)
 	}
 }
 
@@ -159,6 +161,7 @@ func (n *node) subscribe(token, user string) lines {
 }
 
 func TestNotificationHasTheAddressOfTheSubscription(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := start(t, plainReceivers(t)).fill()
 	calls := n.subscribe(token(2), "ADA@example.com")

@@ -20,6 +20,7 @@ func (n *node) settle() {
 }
 
 func TestClaimsFillTheDirectoryOfEveryNode(t *testing.T) {
+	testkit.Slow(t)
 	one, two := startPair(t)
 	var writes atomic.Int32
 	one.Front.Directory.OnChange(func(e directory.Event) {
@@ -69,6 +70,7 @@ func TestClaimsNeverTakeOverAnEntryOrAnAddress(t *testing.T) {
 }
 
 func TestErasedPersonReturnsOnlyWithANewToken(t *testing.T) {
+	testkit.Slow(t)
 	one, two := startPair(t)
 	old := claims{"name": "Ada", "iat": time.Now().Add(-time.Minute).Unix()}
 	one.eventually("/v1/me", token(1, old), `"listed":true`)
@@ -82,6 +84,7 @@ func TestErasedPersonReturnsOnlyWithANewToken(t *testing.T) {
 }
 
 func TestDeactivatedPersonIsSignedOutEverywhere(t *testing.T) {
+	testkit.Slow(t)
 	one, two := startPair(t, plainReceivers(t))
 	one.fill()
 	streams := []lines{one.events("/v1/events?endpoint=a", token(2)), two.events("/v1/events?endpoint=b", token(2))}

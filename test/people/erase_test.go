@@ -3,6 +3,7 @@ package people_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -207,23 +208,22 @@ func (n *node) served() string {
 // forgets waits until no route of the node has a planted text.
 func (n *node) forgets() {
 	n.t.Helper()
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+	testkit.Await(n.t, func() error {
 		var left []string
 		for line := range strings.Lines(n.served()) {
 			if found := plantedIn(line); len(found) > 0 {
 				left = append(left, fmt.Sprintf("%.40q has %v", line, found))
 			}
 		}
-		if len(left) == 0 {
-			return
+		if len(left) > 0 {
+			return errors.New(strings.Join(left, "\n"))
 		}
-		if time.Now().After(end) {
-			n.t.Fatal(strings.Join(left, "\n"))
-		}
-	}
+		return nil
+	})
 }
 
 func TestErasedTextIsNowhere(t *testing.T) {
+	testkit.Slow(t)
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	testkit.Must(t, err)
 	t.Cleanup(func() { testkit.Must(t, log.Close()) })

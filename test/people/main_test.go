@@ -26,8 +26,9 @@ import (
 	"rollcall/gateway/graph"
 	"rollcall/internal/directory"
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
+	"rollcall/internal/testkit/nodetest/fromconfig"
 	"rollcall/messages"
-	"rollcall/persistence"
 	"rollcall/presence"
 )
 
@@ -104,32 +105,24 @@ func start(t *testing.T, adjust func(*gateway.Config)) *node {
 		},
 	})
 	testkit.Must(t, err)
-	public, err := gateway.Listen("127.0.0.1:0")
-	testkit.Must(t, err)
-	admin, err := gateway.Listen("127.0.0.1:0")
-	testkit.Must(t, err)
-	n := &node{t: t, url: "http://" + public.Addr().String(), admin: "http://" + admin.Addr().String()}
 	c := gateway.Config{
-		Server: gateway.ServerConfig{Public: public, Admin: admin}, Base: n.url, Verifier: verifier,
-		Store: persistence.Config{Dir: t.TempDir(), NoSync: true, Ballast: -1},
-		Graph: func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f}) },
-		Log:   slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
+		Verifier: verifier,
+		Graph:    func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f}) },
+		Log:      slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	}
 	if adjust != nil {
 		adjust(&c)
 	}
-	n.Node, err = gateway.Start(t.Context(), c)
-	testkit.Must(t, err)
-	t.Cleanup(func() { testkit.Must(t, n.Close()) })
-	n.eventually("/readyz", "", "^200")
-	return n
+	n := fromconfig.Start(t, c)
+	nodetest.AwaitReady(t, n.URL)
+	return &node{n.Node, t, n.URL, n.Admin}
 }
 
 // plainReceivers selects development mode, in which a subscription's receiver needs no TLS. The issuers stay the same.
 func plainReceivers(t *testing.T) func(*gateway.Config) {
 	return func(c *gateway.Config) {
 		var err error
-		c.Issuer, err = devissuer.New(devissuer.Config{URL: c.Base + "/dev", Audience: "rollcall"})
+		c.Issuer, err = devissuer.New(devissuer.Config{URL: "http://127.0.0.1/dev", Audience: "rollcall"})
 		testkit.Must(t, err)
 	}
 }

@@ -40,6 +40,7 @@ func TestListsSearchAndPages(t *testing.T) {
 }
 
 func TestWhoMayReadTheDirectory(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n := start(t, nil).fill()
 	_, wall, err := n.Front.Actors.Keys().Create(t.Context(), apikey.Spec{Tenant: home, Name: "wall", Scopes: []string{"Directory.Read.All"}})

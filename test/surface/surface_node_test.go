@@ -4,14 +4,14 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"rollcall/cmd/serve"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
+	"rollcall/internal/testkit/nodetest/fromflags"
 )
 
 // Paths that a node serves, of the first release and since. {tenant} and {user} are replaced.
@@ -40,9 +40,8 @@ var (
 
 // nodeNames are the metrics, routes and policy fields of a node alone and of members of a cluster.
 func nodeNames(t *testing.T) []string {
-	dir := t.TempDir()
-	alone := started(t, dir, "alone", serve.ClusterFlags{})
-	user, app := devToken(t, alone, "user=alice"), devToken(t, alone, "app=1")
+	alone := fromflags.Start(t)
+	user, app := nodetest.Token(t, alone.URL, "alice"), nodetest.Token(t, alone.URL, "app")
 	ask(t, http.MethodGet, alone.URL+"/v1/presence", "no.such.token") // some metrics appear when there is something to count
 	names := routesOf(t, "public", alone.URL, publicPaths, user, app)
 	for _, of := range []string{"me/presence/", "users/{user}/presence/", "communications/presences/{user}/"} {
@@ -54,51 +53,26 @@ func nodeNames(t *testing.T) []string {
 	names = append(names, metricsOf(t, "alone", alone)...)
 	names = append(names, policyFields(t, alone, app)...)
 
-	first := started(t, dir, "first", serve.ClusterFlags{GossipListen: "127.0.0.1:0"})
+	first := fromflags.Start(t, "--gossip-listen=127.0.0.1:0")
 	var seen struct{ Gossip struct{ Addr string } }
 	if err := json.Unmarshal([]byte(ask(t, http.MethodGet, first.Admin+"/admin/v1/cluster", "").body), &seen); err != nil {
 		t.Fatal(err)
 	}
-	second := started(t, dir, "second", serve.ClusterFlags{Join: []string{seen.Gossip.Addr}})
+	second := fromflags.Start(t, "--join="+seen.Gossip.Addr)
 	names = append(names, awaited(t, first, "rollcall_peer_sent_total")...)
 	names = append(names, awaited(t, second, "rollcall_peer_sent_total")...)
-	if err := second.Close(); err != nil {
-		t.Error(err)
-	}
+	second.Stop(t)
 	return append(names, awaited(t, first, "rollcall_gossip_gone_total")...)
 }
 
 // awaited are the metrics of a member once one of them is there.
-func awaited(t *testing.T, m *serve.Main, metric string) []string {
+func awaited(t *testing.T, m *fromflags.Node, metric string) (names []string) {
 	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		names := metricsOf(t, "cluster", m)
-		if strings.Contains(strings.Join(names, "\n"), metric) {
-			return names
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s has not appeared", metric)
-		}
-	}
-}
-
-// started is a node with the flags' defaults, on free ports, until the test ends.
-func started(t *testing.T, dir, name string, c serve.ClusterFlags) *serve.Main {
-	t.Helper()
-	c.Cluster, c.Roles = "surface", []string{"gateway", "presence"}
-	m, err := serve.Start(t.Context(), &serve.Flags{
-		Listen: "127.0.0.1:0", AdminListen: "127.0.0.1:0", Data: filepath.Join(dir, name), MaxSockets: 100, PerAddress: 100,
-		Handshakes: 100, Ack: "2", MinCopies: 1, ClusterFlags: c,
-	}, t.Output())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := m.Close(); err != nil {
-			t.Error(err)
-		}
+	testkit.Eventually(t, metric+" has appeared", func() bool {
+		names = metricsOf(t, "cluster", m)
+		return strings.Contains(strings.Join(names, "\n"), metric)
 	})
-	return m
+	return names
 }
 
 // answer is what a node says to a request.
@@ -129,18 +103,6 @@ func ask(t *testing.T, method, url, token string) answer {
 	return answer{res.StatusCode, strings.FieldsFunc(res.Header.Get("Allow"), func(r rune) bool { return r == ',' || r == ' ' }), string(text)}
 }
 
-func devToken(t *testing.T, m *serve.Main, query string) string {
-	t.Helper()
-	var grant struct {
-		Token string `json:"access_token"`
-	}
-	text := ask(t, http.MethodGet, m.URL+"/dev/token?"+query, "").body
-	if err := json.Unmarshal([]byte(text), &grant); err != nil || grant.Token == "" {
-		t.Fatal(text, err)
-	}
-	return grant.Token
-}
-
 // routesOf has a line for each method of each path. A node tells them when it is asked with one
 // that nobody uses; a path that takes any has a star.
 func routesOf(t *testing.T, listener, url string, paths []string, user, app string) (names []string) {
@@ -169,7 +131,7 @@ func routesOf(t *testing.T, listener, url string, paths []string, user, app stri
 var metricLine = regexp.MustCompile(`^(\w+)(?:\{(.*)\})? `)
 
 // metricsOf has a line for each metric with its type and its labels.
-func metricsOf(t *testing.T, where string, m *serve.Main) (names []string) {
+func metricsOf(t *testing.T, where string, m *fromflags.Node) (names []string) {
 	t.Helper()
 	kind := ""
 	for line := range strings.Lines(ask(t, http.MethodGet, m.Admin+"/metrics", "").body) {
@@ -192,7 +154,7 @@ func metricsOf(t *testing.T, where string, m *serve.Main) (names []string) {
 	return slices.Compact(names)
 }
 
-func policyFields(t *testing.T, m *serve.Main, app string) (names []string) {
+func policyFields(t *testing.T, m *fromflags.Node, app string) (names []string) {
 	t.Helper()
 	var policy map[string]any
 	text := ask(t, http.MethodGet, m.Admin+inPath.Replace("/admin/v1/tenants/{tenant}/policy"), app).body

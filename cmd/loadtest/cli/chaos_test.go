@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/report"
 )
 
@@ -27,6 +28,7 @@ objectives: [lost == 0, reordered == 0, duplicated == 0, unanswered == 0, denied
 
 // Nodes of our own are killed, paused and restarted while people are connected.
 func TestFaults(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	file := scenarioFile(t, shaken)
 	base := filepath.Join(t.TempDir(), "out")

@@ -13,6 +13,7 @@ import (
 
 // A minimal run of a node and the floor server ends up as a table in the document.
 func TestFiguresAreWritten(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "page.md")
@@ -69,6 +70,7 @@ func TestEveryFigureIsMeasured(t *testing.T) {
 
 // A node that loses its disk recovers all its data from the others.
 func TestWipedNodeIsFilled(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "out")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/identity"
 	"rollcall/load/report"
 	"rollcall/load/target"
@@ -24,6 +25,7 @@ objectives: [lost == 0, reordered == 0, duplicated == 0, denied == 0, unanswered
 `
 
 func TestVirtualUsersWithAChildNode(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "mixed")
 	out, err := loadtest(t, "run", scenarioFile(t, mixed), "--report", base, "--no-fsync", "--scale", "2")
@@ -55,6 +57,7 @@ func TestVirtualUsersWithAChildNode(t *testing.T) {
 
 // The load gateway joins a cluster that the load tester did not start.
 func TestVirtualUsersWithRunningNodes(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	file, keyFile := scenarioFile(t, mixed), filepath.Join(dir, "key")

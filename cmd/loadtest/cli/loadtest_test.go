@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,6 +19,7 @@ import (
 	"github.com/alecthomas/kong"
 	"go.uber.org/goleak"
 
+	"rollcall/internal/testkit"
 	"rollcall/load/identity"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
@@ -33,6 +37,10 @@ func init() {
 }
 
 func TestMain(m *testing.M) {
+	// The tests mostly wait, so more of them can run at once than there are cores. The command line overrides this.
+	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
+		panic(err)
+	}
 	if err := os.Setenv(asProgram, "1"); err != nil { // inherited by the child nodes
 		panic(err)
 	}
@@ -114,6 +122,7 @@ func scenarioFile(t *testing.T, text string) string {
 }
 
 func TestRunWithAChildNode(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "out-{scenario}")
 	out, err := loadtest(t, "run", scenarioFile(t, tiny), "--report", base, "--seed", "5", "--no-fsync")
@@ -144,6 +153,7 @@ func TestRunWithAChildNode(t *testing.T) {
 
 // A running node is tested with each source of tokens, and with an objective that cannot be met.
 func TestRunAgainstATarget(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	file := scenarioFile(t, strings.Split(tiny, "storms:")[0]+"objectives: [lost == 0, received.max < 1us]\n")
 	keyFile := filepath.Join(t.TempDir(), "key")
@@ -223,6 +233,7 @@ func TestListAndShow(t *testing.T) {
 
 // An interrupted process still writes its report, and the exit code reflects the result.
 func TestExitCodes(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	run := func(args ...string) *exec.Cmd {
 		c := exec.CommandContext(t.Context(), os.Args[0], args...)
@@ -290,6 +301,7 @@ func (l *loaded) Write(b []byte) (int, error) {
 
 // When a node dies, the test ends and reports the reason and the measurements so far.
 func TestRunEndsWhenANodeDies(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	script, out := filepath.Join(dir, "node"), &loaded{file: filepath.Join(dir, "loaded")}

@@ -55,18 +55,16 @@ func (s standing) args(command, file string, more ...string) []string {
 // awaitStore waits until the node's store check report contains want.
 func (s standing) awaitStore(t *testing.T, want string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(300 * time.Millisecond) {
+	testkit.Await(t, func() error {
 		res, err := http.Get(s.Admin + "/admin/v1/check")
 		testkit.Must(t, err)
 		text, err := io.ReadAll(res.Body)
 		testkit.Must(t, errors.Join(err, res.Body.Close()))
-		if strings.Contains(strings.Join(strings.Fields(string(text)), ""), want) {
-			return
+		if !strings.Contains(strings.Join(strings.Fields(string(text)), ""), want) {
+			return fmt.Errorf("no %s in %s", want, text)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no %s in %s", want, text)
-		}
-	}
+		return nil
+	})
 }
 
 // loading starts the program and returns when its load has begun. rest waits for it to exit.
@@ -102,6 +100,7 @@ objectives: [lost == 0, reordered == 0, denied == 0]
 `
 
 func TestRunAndCleanUpOnARunningNode(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n, file, junit := stand(t), scenarioFile(t, small), filepath.Join(t.TempDir(), "junit.xml")
 	_, err := loadtest(t, n.args("run", file, "--audience", "api://wrong", "--junit", junit)...)
@@ -138,6 +137,7 @@ func TestRunAndCleanUpOnARunningNode(t *testing.T) {
 }
 
 func TestTwoRunsWithTheSamePeopleStop(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	args := stand(t).args("run", scenarioFile(t, small), "--report=", "--duration", "90s")
 	first, rest := loading(t, args...)
@@ -150,6 +150,7 @@ func TestTwoRunsWithTheSamePeopleStop(t *testing.T) {
 }
 
 func TestTwoPartsMergeIntoOneReport(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n, dir := stand(t), t.TempDir()
 	file := scenarioFile(t, strings.NewReplacer("30s", "3s", "calendars: 0.05, ", "", "[lost == 0, ", "[").Replace(small))
@@ -191,7 +192,7 @@ func slowProxy(t *testing.T, url string, delay time.Duration) string {
 			if err != nil {
 				return
 			}
-			time.Sleep(delay)
+			time.Sleep(delay)      // elapsed time is the subject: the network is slow
 			_, _ = to.Write(b[:n]) // the other direction finds the end
 		}
 	}
@@ -208,6 +209,7 @@ func slowProxy(t *testing.T, url string, delay time.Duration) string {
 
 // A slow network breaks an objective and is not blamed on the load tester.
 func TestSlowNetworkIsNotBlamedOnTheLoadTester(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	n, junit := stand(t), filepath.Join(t.TempDir(), "new", "junit.xml")
 	file := scenarioFile(t, strings.NewReplacer("denied == 0", "acked.p50 < 50ms", "sse: 0.2", "sse: 0").Replace(small))

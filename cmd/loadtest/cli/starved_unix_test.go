@@ -10,10 +10,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"rollcall/internal/testkit"
 )
 
 // The load tester runs for only 20 ms of every 200 ms. No objective detects that, but its own timer does.
 func TestStarvedLoadTesterInvalidatesTheRun(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	file := scenarioFile(t, `
 name: starved
@@ -28,7 +31,7 @@ objectives: [reordered == 0]
 	var starving sync.WaitGroup
 	starving.Go(func() {
 		for n := 0; n < 20 && c.Process.Signal(syscall.SIGSTOP) == nil; n++ {
-			time.Sleep(180 * time.Millisecond)
+			time.Sleep(180 * time.Millisecond)    // elapsed time is the subject, here and below
 			_ = c.Process.Signal(syscall.SIGCONT) // it may have ended
 			time.Sleep(20 * time.Millisecond)
 		}

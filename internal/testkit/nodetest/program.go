@@ -34,5 +34,7 @@ var program = sync.OnceValues(func() (string, error) {
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w\n%s", err, out)
 	}
-	return path, nil
+	// go test notes the files that a test examines, and so does not reuse the result for a program that was rebuilt.
+	_, err = os.Stat(path)
+	return path, err
 })

@@ -1,3 +1,5 @@
+//go:build integration
+
 package balancer
 
 import (
@@ -11,11 +13,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 )
 
 const (
@@ -45,7 +47,7 @@ listen rollcall
 
 type node struct {
 	url, admin string
-	process    *os.Process
+	process    *nodetest.Process
 }
 
 // cluster is three nodes and the balancer. It must be used by one goroutine.
@@ -59,24 +61,14 @@ type cluster struct {
 
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
-	haproxy, err := exec.LookPath("haproxy")
-	if err != nil {
-		if haproxy, err = exec.LookPath("/usr/sbin/haproxy"); err != nil {
-			testkit.LeaveOut(t, "haproxy is not installed: tools/need haproxy")
-		}
-	}
-	dir := t.TempDir()
-	program := filepath.Join(dir, "node")
-	if out, err := exec.Command("go", "build", "-o", program, "rollcall/cmd/node").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	haproxy, dir := testkit.Program(t, "haproxy"), t.TempDir()
 	front := listen(t)
 	c := &cluster{url: "http://" + front.Addr().String(), client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 	var config strings.Builder
 	config.WriteString(haproxyConfig)
 	var join []string
 	for i := range nodeCount {
-		gossip := c.startNode(t, program, filepath.Join(dir, strconv.Itoa(i)), join)
+		gossip := c.startNode(t, filepath.Join(dir, strconv.Itoa(i)), join)
 		join = []string{"--join", gossip}
 		fmt.Fprintf(&config, "  server %d %s\n", i, strings.TrimPrefix(c.nodes[i].url, "http://"))
 	}
@@ -89,44 +81,21 @@ func startCluster(t *testing.T) *cluster {
 	testkit.Must(t, err)
 	cmd := exec.Command(haproxy, "-db", "-f", file)
 	cmd.ExtraFiles = []*os.File{socket}
-	start(t, cmd, filepath.Join(dir, "haproxy.log"))
+	nodetest.Background(t, cmd)
 	testkit.Must(t, socket.Close())
 	testkit.Must(t, front.Close())
 	return c
 }
 
 // startNode returns the node's gossip address.
-func (c *cluster) startNode(t *testing.T, program, data string, more []string) string {
+func (c *cluster) startNode(t *testing.T, data string, more []string) string {
 	t.Helper()
-	public, admin := listen(t), listen(t)
-	n := node{url: "http://" + public.Addr().String(), admin: "http://" + admin.Addr().String()}
-	cmd := exec.Command(program, append([]string{
-		"serve", "--listen", public.Addr().String(), "--admin-listen", admin.Addr().String(), "--data", data,
-		"--public-url", c.url, "--gossip-listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0",
-	}, more...)...)
-	testkit.Must(t, public.Close())
-	testkit.Must(t, admin.Close())
-	start(t, cmd, data+".log")
-	n.process = cmd.Process
-	c.nodes = append(c.nodes, n)
-	testkit.Eventually(t, "the node has started", func() bool { return c.view(n).Gossip.Addr != "" })
-	return c.view(n).Gossip.Addr
-}
-
-// start runs a process until the test ends, and shows its output after a failure.
-func start(t *testing.T, cmd *exec.Cmd, log string) {
-	t.Helper()
-	out, err := os.Create(log)
-	testkit.Must(t, err)
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	testkit.Must(t, cmd.Start())
-	t.Cleanup(func() {
-		_, _, _ = cmd.Process.Kill(), cmd.Wait(), out.Close() // it was killed
-		if text, _ := os.ReadFile(log); t.Failed() {
-			t.Logf("%s:\n%s", filepath.Base(log), text[max(0, len(text)-3000):])
-		}
-	})
+	free := listen(t) // with --public-url a node does not tell its own address
+	address := free.Addr().String()
+	testkit.Must(t, free.Close())
+	n := nodetest.Start(t, append(more, "--listen", address, "--data", data, "--public-url", c.url, "--gossip-listen", "127.0.0.1:0")...)
+	c.nodes = append(c.nodes, node{url: "http://" + address, admin: n.Admin, process: n.Process})
+	return n.Gossip
 }
 
 func listen(t *testing.T) *net.TCPListener {
@@ -140,7 +109,7 @@ func listen(t *testing.T) *net.TCPListener {
 type view struct {
 	Members []struct{ Admitted bool }
 	Shards  struct{ Settled bool }
-	Gossip  struct{ Addr, NotReady string }
+	Gossip  struct{ NotReady string }
 }
 
 // view is empty while the node does not answer.

@@ -15,13 +15,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alecthomas/kong"
 	"github.com/coder/websocket"
 
-	"rollcall/cmd/serve"
 	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest/fromflags"
 )
 
 const (
@@ -34,7 +33,7 @@ const (
 type client struct {
 	t      *testing.T
 	ctx    context.Context
-	node   *serve.Main
+	node   *fromflags.Node
 	api    *description
 	frames *description
 	routes *http.ServeMux
@@ -44,15 +43,9 @@ type client struct {
 	issuer       *devissuer.Issuer
 }
 
-func startNode(t *testing.T, dir, name string, args ...string) *serve.Main {
+func startNode(t *testing.T, dir, name string, args ...string) *fromflags.Node {
 	t.Helper()
-	var flags serve.Flags
-	_, err := kong.Must(&flags).Parse(append(args,
-		"--listen=127.0.0.1:0", "--admin-listen=127.0.0.1:0", "--data="+filepath.Join(dir, name), "--dev-key="+filepath.Join(dir, "key")))
-	testkit.Must(t, err)
-	m, err := serve.Start(t.Context(), &flags, t.Output())
-	testkit.Must(t, err)
-	return m
+	return fromflags.Start(t, append(args, "--data="+filepath.Join(dir, name), "--dev-key="+filepath.Join(dir, "key"))...)
 }
 
 // newClient starts a node in dir that runs until the test ends.
@@ -61,7 +54,6 @@ func newClient(t *testing.T, dir string, args ...string) *client {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*maxWait)
 	t.Cleanup(cancel)
 	c := &client{t: t, ctx: ctx, node: startNode(t, dir, "node", args...), routes: http.NewServeMux(), seen: map[string]bool{}}
-	t.Cleanup(func() { testkit.Must(t, c.node.Close()) })
 	c.issuerConfig = devissuer.Config{KeyFile: filepath.Join(dir, "key"), URL: c.node.URL + "/dev", Audience: gateway.Audience}
 	if slices.Contains(args, "--cluster=contract") {
 		c.issuerConfig.Name = "urn:rollcall:development:contract"
@@ -160,20 +152,19 @@ func (c *client) open(status int, login, request, body string, header ...string)
 }
 
 // roundTrip sends a request again while the node answers that it came too soon.
-func (c *client) roundTrip(r *http.Request) *http.Response {
+func (c *client) roundTrip(r *http.Request) (res *http.Response) {
 	c.t.Helper()
-	for {
-		res, err := http.DefaultClient.Do(r)
+	testkit.Eventually(c.t, "the node accepts "+r.URL.Path, func() bool {
+		answer, err := http.DefaultClient.Do(r)
 		testkit.Must(c.t, err)
-		c.t.Cleanup(func() { _ = res.Body.Close() }) // a stream may still be open
-		if res.Header.Get("Retry-After") == "" {
-			return res
-		}
-		time.Sleep(100 * time.Millisecond)
+		c.t.Cleanup(func() { _ = answer.Body.Close() }) // a stream may still be open
 		if r.GetBody != nil {
 			r.Body, _ = r.GetBody() // of a strings.Reader
 		}
-	}
+		res = answer
+		return res.Header.Get("Retry-After") == ""
+	})
+	return res
 }
 
 func (c *client) checkRequest(operation place, r *http.Request, body string) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package contract
 
 import (
@@ -17,7 +19,6 @@ import (
 
 // TestPythonWatcher runs examples/python/watcher.py. The test relays its frames to a node one by one.
 func TestPythonWatcher(t *testing.T) {
-	testkit.NoRace(t)
 	dir := t.TempDir()
 	c := newClient(t, dir)
 	w := startWatcher(c, dir)
@@ -59,17 +60,6 @@ type watcher struct {
 	sockets chan *websocket.Conn
 }
 
-func findPython(t *testing.T) string {
-	t.Helper()
-	for _, name := range []string{"/usr/bin/python3", "python3"} {
-		if exec.CommandContext(t.Context(), name, "-c", "from typing import NotRequired; import websockets").Run() == nil {
-			return name
-		}
-	}
-	testkit.LeaveOut(t, "no Python 3.11 with websockets: install Debian's python3-websockets")
-	return ""
-}
-
 // startWatcher watches alice and an invalid id as bob, whose first token is about to end.
 func startWatcher(c *client, dir string) *watcher {
 	w := &watcher{client: c, sockets: make(chan *websocket.Conn, 10)}
@@ -81,7 +71,7 @@ func startWatcher(c *client, dir string) *watcher {
 	c.t.Cleanup(server.Close)
 	script, err := filepath.Abs(root + "examples/python/watcher.py")
 	testkit.Must(c.t, err)
-	w.cmd = exec.CommandContext(c.ctx, findPython(c.t), script, "--server", server.URL, "--token-command", "cat token; cp next token", "nobody", alice)
+	w.cmd = exec.CommandContext(c.ctx, testkit.Program(c.t, "python3-websockets"), script, "--server", server.URL, "--token-command", "cat token; cp next token", "nobody", alice)
 	testkit.Must(c.t, os.WriteFile(filepath.Join(dir, "token"), []byte(c.tokenEndingIn("bob", 30*time.Second)), 0o600))
 	testkit.Must(c.t, os.WriteFile(filepath.Join(dir, "next"), []byte(c.token("bob")), 0o600))
 	w.cmd.Dir, w.cmd.Stderr = dir, c.t.Output()

@@ -74,6 +74,7 @@ func expectEqual(t *testing.T, what string, described, actual []string) {
 var foreignRoutes = regexp.MustCompile(`^/$|^GET /\{\$\}$|^GET /assets/$|/session/|/dev/company$|^/v1\.0/|^/beta/|^/scim/|^/debug/pprof/`)
 
 func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
+	testkit.Slow(t)
 	testkit.NoRace(t)
 	d := readDescription(t)
 	s, err := surface.Read(root)

@@ -10,28 +10,8 @@ import (
 	"time"
 
 	"rollcall/gateway/auth/devissuer"
-	"rollcall/internal/ldapsync/ldaptest"
 	"rollcall/internal/testkit"
 )
-
-// TestTrafficIsAsDescribed uses every operation, frame and field of a request at a member of a cluster.
-func TestTrafficIsAsDescribed(t *testing.T) {
-	testkit.NoRace(t)
-	dir := t.TempDir()
-	ldap := ldaptest.Start(t, "", "dn: uid=ada,"+ldaptest.Base+"\nobjectClass: inetOrgPerson\nuid: ada\ncn: Ada\nsn: L\n")
-	c := newClient(t, dir, append(ldap.Flags(), "--cluster=contract", "--gossip-listen=127.0.0.1:0")...)
-	c.await("the node is ready", func() bool { return !strings.Contains(string(c.download("/readyz")), "not ready") })
-	for _, story := range []func(*client){publishAndRead, frames, eventStreams, tenantRoutes, refusals, readDirectory, operatorRoutes} {
-		story(c)
-	}
-	secondMember(c, dir)
-	drain(c)
-	for _, name := range c.described() {
-		if !c.seen[name] {
-			t.Errorf("%s is described, but no story uses it", name)
-		}
-	}
-}
 
 // described lists what the stories must use, in the form of client.seen.
 func (c *client) described() (names []string) {
@@ -57,15 +37,6 @@ func (c *client) described() (names []string) {
 		names = append(names, "event "+event)
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return name == string(schemas.at("Policy", "version")) }) // nodes set it
-}
-
-func (c *client) await(what string, holds func() bool) {
-	c.t.Helper()
-	for deadline := time.Now().Add(maxWait); !holds(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatal("timed out waiting until", what)
-		}
-	}
 }
 
 // readDirectory reads the fictional company, which has groups and photos.
@@ -203,7 +174,7 @@ func tenantRoutes(c *client) {
 	c.call(200, "app", "PUT "+policy, `{"org":"contoso","federation":"allowList","tenants":[],"privacyMode":false,"lastSeen":true,
 		"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT1S","history":"P1D","quotas":{"endpoints":19}}`,
 		"If-Match", `"`+version+`"`)
-	c.await("the feed has a change", func() bool {
+	testkit.Eventually(c.t, "the feed has a change", func() bool {
 		return c.call(200, "app", "GET /v1/changes?after=start&follow=false&user="+alice, "")["item"] != nil
 	})
 	c.call(200, "app", "POST /v1/changes?checkpoints=true", `{"users":["`+alice+`"]}`)
@@ -239,7 +210,6 @@ func TestRefusalsOutsideTheRoutesAreAsDescribed(t *testing.T) {
 
 	production := *c
 	production.node = startNode(t, dir, "production", "--issuer="+c.issuerConfig.URL, "--audience="+c.issuerConfig.Audience)
-	defer func() { testkit.Must(t, production.node.Close()) }()
 	production.call(404, "", "GET /dev/token?user=bob", "")
 }
 
@@ -296,9 +266,9 @@ func secondMember(c *client, dir string) {
 	report := func() object { return c.call(200, "operator", "GET /admin/v1/cluster?of=alice", "") }
 	first := report()
 	second := startNode(c.t, dir, "second", "--cluster=contract", "--gossip-listen=127.0.0.1:0", "--join="+first["gossip"].(object)["addr"].(string))
-	c.await("the node has a peer", func() bool { return len(report()["peers"].([]any)) > 0 })
+	testkit.Eventually(c.t, "the node has a peer", func() bool { return len(report()["peers"].([]any)) > 0 })
 	testkit.Must(c.t, second.Close())
-	c.await("the member has left", func() bool {
+	testkit.Eventually(c.t, "the member has left", func() bool {
 		for _, m := range report()["members"].([]any) {
 			if m := m.(object); m["state"] == "left" || m["state"] == "dead" {
 				c.call(200, "operator", "GET /admin/v1/health", "")
