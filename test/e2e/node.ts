@@ -2,13 +2,15 @@
 import { ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { freePorts } from './ports.mjs';
 import { rollcall } from './programs.mjs';
 import type { Sample } from './samples';
 import { until } from './until.mjs';
+
+export { freePorts };
 
 const START_TIME = 30_000;
 
@@ -24,7 +26,10 @@ export class Node {
     const data = path.join(directory, 'store'); // the node writes its development key beside it
     const args = ['--listen', `127.0.0.1:${port}`, '--admin-listen', `127.0.0.1:${admin}`, '--data', data, ...flags];
     const node = new Node(`http://127.0.0.1:${port}`, args, directory);
-    await node.run(program);
+    await node.run(program).catch(async (err) => {
+      await node.stop();
+      throw err;
+    });
     return node;
   }
 
@@ -88,12 +93,4 @@ export class Node {
     await ended;
     clearTimeout(stuck);
   }
-}
-
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const ports = servers.map((server) => (server.address() as { port: number }).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }

@@ -1,11 +1,10 @@
 // The Next.js example, built with the SDK in dist/ and run against a node.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { cp, rm } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { freePorts } from '../../../test/e2e/ports.mjs';
 import { Api } from '../../dist/index.js';
 import { browserTest, launch, openPage } from '../browser.mjs';
 import { Node, until } from '../node.mjs';
@@ -27,17 +26,9 @@ async function build() {
   );
 }
 
-async function freePort() {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address();
-  await once(server.close(), 'close');
-  return port;
-}
-
 browserTest('the Next.js app renders its names on the server, and presence follows in the browser', async (t) => {
   await build();
-  const port = await freePort();
+  const [port] = await freePorts(1);
   const origin = `http://127.0.0.1:${port}`;
   const node = await Node.start('--origin', origin);
   t.after(() => node.stop());

@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { freePorts } from '../../../test/e2e/ports.mjs';
 import { isInstalled, PATH, rollcall } from '../../../test/e2e/programs.mjs';
 import { browserTest, launch, openPage } from '../browser.mjs';
 import { leaveOut } from '../leaveout.mjs';
@@ -29,14 +29,6 @@ case $1 in
   *) set -- "$@" --server http://127.0.0.1:${node} ;;
 esac
 exec "${rollcall}" "$@"`;
-
-async function freePorts(count) {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const ports = servers.map((server) => server.address().port);
-  await Promise.all(servers.map((server) => once(server.close(), 'close')));
-  return ports;
-}
 
 // Reports whether the output has every line of the sample, in which "..." stands for any text.
 function contains(output, sample) {
