@@ -221,7 +221,7 @@ linters:
         linters: [forbidigo]
       - path: _test\.go$
         linters: [funlen]
-      - path: (^cmd/|apicheck/|licenses/)
+      - path: (^cmd/|apicheck/|licenses/|typecheck/)
         text: only the programs under cmd print
         linters: [forbidigo]
       - path: _test\.go$

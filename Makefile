@@ -64,12 +64,12 @@ generators: bin/protoc-gen-go bin/protoc-gen-go-vtproto tools/node_modules/.pack
 .PHONY: picture
 picture: build test/e2e/node_modules/.package-lock.json ## take the README's picture of the page anew: docs/page.png
 	@[ -n "$${CHROMIUM:-}" ] || tools/need chromium
-	@cd test/e2e && ROLLCALL_NODE="$(CURDIR)/bin/node" PICTURE="$(CURDIR)/docs/page.png" node_modules/.bin/playwright test looks.spec.ts -g 'picture of the README'
+	@cd test/e2e && PICTURE="$(CURDIR)/docs/page.png" npm run --silent picture -- looks.spec.ts -g 'picture of the README'
 
 .PHONY: load-pictures
 load-pictures: build test/e2e/node_modules/.package-lock.json ## take the pictures of docs/loadtest.md anew, from a run of the scenario chaos; two minutes
 	@[ -n "$${CHROMIUM:-}" ] || tools/need chromium
-	@cd test/e2e && LOADTEST="$(CURDIR)/bin/loadtest" PICTURES="$(CURDIR)/docs" node_modules/.bin/playwright test loadtest.spec.ts
+	@cd test/e2e && SCENARIO=chaos PICTURES="$(CURDIR)/docs" npm run --silent picture -- loadtest.spec.ts
 
 # Measurements.
 
@@ -94,7 +94,7 @@ compare-cluster: bin/nats-server ## measure three nodes beside three NATS server
 	@tools/compare -cluster -rounds $(ROUNDS) -into docs/performance.md
 
 .PHONY: page-bench
-page-bench: build bin/centrifugo test/e2e/node_modules/.package-lock.json ## measure the page in Chromium beside other clients, three minutes; with MINUTES=60 its memory
+page-bench: build bin/centrifugo test/e2e/node_modules/.package-lock.json test/e2e/graph/node_modules/.package-lock.json ## measure the page in Chromium beside other clients, three minutes; with MINUTES=60 its memory
 	@tools/pagebench $(MINUTES)
 
 .PHONY: clean
