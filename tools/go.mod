@@ -2,6 +2,9 @@ module rollcall/tools
 
 go 1.26.0
 
+// An npm package has Go files.
+ignore node_modules
+
 tool (
 	github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto
 	golang.org/x/perf/cmd/benchstat
