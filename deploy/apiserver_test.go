@@ -136,7 +136,7 @@ extraVolumeMounts: [{name: ldap, mountPath: /etc/rollcall/ldap, readOnly: true}]
 `
 
 func TestChartOnAPIServer(t *testing.T) {
-	beginAsRoot(t, "openssl", "etcd", "kube-apiserver")
+	beginAsRoot(t, "openssl", "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 	k := startControlPlane(t)
 	k.call("POST", "/api/v1/namespaces", `{"metadata": {"name": "company", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`)
 	for i, zone := range []string{"a", "a", "a", "b", "c"} {
