@@ -202,7 +202,10 @@ func TestExpiredRequestIsNotHandledByAnotherNode(t *testing.T) {
 		if _, err := a.read(u, 200*time.Millisecond); err == nil {
 			t.Fatal("it was answered in the middle of a handover")
 		}
-		if b.shards.kept == 0 {
+		b.shards.mu.Lock()
+		kept := b.shards.kept
+		b.shards.mu.Unlock()
+		if kept == 0 {
 			t.Fatal("it was not kept")
 		}
 		time.Sleep(200 * time.Millisecond)

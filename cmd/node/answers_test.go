@@ -41,7 +41,6 @@ func (o operated) available(token, endpoint string) *websocket.Conn {
 
 func TestExplainNamesWhatEndedAConnection(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	ends := func(login, endpoint, want string) {
@@ -86,7 +85,6 @@ func TestExplainNamesWhatEndedAConnection(t *testing.T) {
 
 func TestTopShowsNames(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	key := one.newKey("Lobby --scope read")

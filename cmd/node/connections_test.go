@@ -139,7 +139,6 @@ func (o operated) subscribe(token string) func() string {
 
 func TestOperatorSeesClosesAndRevokesThroughAnyNode(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	one.says("revoke dave --reason left", "Stored on 1 node")
 	edge := one.joinGateway()
@@ -238,7 +237,6 @@ func revokes(one, edge operated) {
 
 func TestEraseReachesTheEndpointsOfOtherNodes(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	end := edge.socket("bob", "laptop")

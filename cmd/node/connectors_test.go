@@ -58,7 +58,6 @@ func (o operated) program(args ...string) string {
 
 func TestACalendarLinkIsASecretOfItsOwnerAndTheConnectors(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	key := one.newKey("connectors --scope connector")
 	alices := one.addLink("alice", " webcal://calendar.example.com/private-of-alice.ics\n")
@@ -124,7 +123,6 @@ func TestACalendarLinkIsASecretOfItsOwnerAndTheConnectors(t *testing.T) {
 
 func TestAConnectorsStatusIsSeenAtEveryNode(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	key, link := one.newKey("connectors --scope connector"), one.addLink("alice", "https://calendar.example.com/a.ics")
 	report := client.ConnectorReport{Process: "host:1", Type: "calendar-links", Subject: "calendar", Links: true, People: 1000, ProblemsTag: "1"}

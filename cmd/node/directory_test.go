@@ -32,7 +32,6 @@ func saveCSV(t testing.TB, text string) string {
 
 func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	const head = "Objekt-ID;Anzeigename;E-Mail;Abteilung;Telefon;Aktiv\n"

@@ -44,6 +44,7 @@ func (o operated) readAlice(token string) string {
 
 func keyID(secret string) string { return secret[:16] }
 
+// A test that calls clusterOf must not be parallel: gRPC has one logger for a process, which each member's start replaces.
 func clusterOf(t *testing.T) operated {
 	return operate(t, "", &gateway.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
 }
@@ -72,7 +73,6 @@ func (o operated) restored() (operated, []byte) {
 
 func TestOperatorsKeyOpensEveryDoorUntilItIsRevoked(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	early := one.newKey("early --scope read")
 	edge := one.joinGateway()
@@ -149,7 +149,6 @@ func TestKeysStayInTheirTenantAndRefuseMistakes(t *testing.T) {
 
 func TestPersonalKeyServesOnlyItsOwnersPresenceAndEndsWithTheOwner(t *testing.T) {
 	testkit.Slow(t)
-	t.Parallel()
 	one := clusterOf(t)
 	edge := one.joinGateway()
 	bobID := gatewaytest.MRI(t, "bob")

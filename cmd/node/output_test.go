@@ -22,7 +22,6 @@ import (
 	"rollcall/internal/parse"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest"
-	"rollcall/internal/testkit/nodetest/fromflags"
 	"rollcall/presence"
 )
 
@@ -37,15 +36,7 @@ type namedNode struct {
 func startNamed(t *testing.T, flags ...string) namedNode {
 	t.Helper()
 	issuer, sign := plantedIssuer(t)
-	m := fromflags.Start(t, append(flags, namedFlags(issuer)...)...)
-	nodetest.AwaitReady(t, m.URL)
-	return namedNode{m.URL, m.Admin, m.Log, t, sign}
-}
-
-func startNamedProcess(t *testing.T) namedNode {
-	t.Helper()
-	issuer, sign := plantedIssuer(t)
-	m := nodetest.Start(t, namedFlags(issuer)...)
+	m := nodetest.Start(t, append(flags, namedFlags(issuer)...)...)
 	nodetest.AwaitReady(t, m.URL)
 	return namedNode{m.URL, m.Admin, m.Log, t, sign}
 }
@@ -257,7 +248,7 @@ func TestRevokingAnAddressCoversEveryLetterCase(t *testing.T) {
 func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	n := startNamedProcess(t) // which the last command drains
+	n := startNamed(t)
 	const planted = "\u009b\u202e"
 	alice, backup := n.token(aliceAddress), t.TempDir()+"/backup"
 	n.answers("^200", alice, "POST /v1/publish", `{"source":"location","locationType":"office","placeId":"x"}`)

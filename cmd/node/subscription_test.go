@@ -108,7 +108,7 @@ func TestRevokingAnAddressEndsTheSubscriptionsOfEveryLetterCase(t *testing.T) {
 	defer receiver.Close()
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: receiver.Certificate().Raw})
 	t.Setenv("SSL_CERT_FILE", saveIn(t, t.TempDir(), "ca.pem", string(authority)))
-	n := startNamedProcess(t) // a process reads the authorities only once
+	n := startNamed(t)
 	running := map[string]bool{aliceAddress: true, aliceLower: true, "ALICE.SMITH@example.com": true}
 	subscribe := func(address string) {
 		n.answers("^201", n.token(address), "POST /v1.0/subscriptions", `{"changeType":"updated","resource":"me/presence","expirationDateTime":"in 30m",`+

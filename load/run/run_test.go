@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math"
-	"runtime"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -24,13 +21,7 @@ import (
 	"rollcall/messages"
 )
 
-func TestMain(m *testing.M) {
-	// The tests mostly wait, so more of them can run at once than there are cores. The command line overrides this.
-	if err := flag.Set("test.parallel", strconv.Itoa(4*runtime.GOMAXPROCS(0))); err != nil {
-		panic(err)
-	}
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // plain is an identity.People whose tokens are the users' names.
 type plain []identity.User
