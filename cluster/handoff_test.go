@@ -202,10 +202,7 @@ func TestExpiredRequestIsNotHandledByAnotherNode(t *testing.T) {
 		if _, err := a.read(u, 200*time.Millisecond); err == nil {
 			t.Fatal("it was answered in the middle of a handover")
 		}
-		b.shards.mu.Lock()
-		kept := b.shards.kept
-		b.shards.mu.Unlock()
-		if kept == 0 {
+		if b.shards.keptCount() == 0 {
 			t.Fatal("it was not kept")
 		}
 		time.Sleep(200 * time.Millisecond)
@@ -222,8 +219,8 @@ func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a, b, u := w.blockedHandover()
 		b.Ask(User(u), &messages.Published{}, time.Second, func(any, error) {}) // is never answered, so the call stays
-		if b.shards.kept != 1 {
-			t.Fatalf("%d messages are kept", b.shards.kept)
+		if b.shards.keptCount() != 1 {
+			t.Fatalf("%d messages are kept", b.shards.keptCount())
 		}
 		var both sync.WaitGroup
 		both.Go(func() { b.shards.onHandoffEnd("a", &messages.HandoffEnd{Shard: uint32(u.Shard())}) })
@@ -277,4 +274,10 @@ func TestHandoverToAFormerOwnerIsNotEnded(t *testing.T) {
 		both.Wait()
 		w.settled("a", "b", "c")
 	})
+}
+
+func (s *shards) keptCount() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.kept
 }

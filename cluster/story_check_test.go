@@ -58,8 +58,8 @@ func (s *story) check() {
 		if n.Table().Hash() != first.Table().Hash() || n.Table().Epoch != first.Table().Epoch {
 			s.t.Errorf("%s: epoch %d, %s: epoch %d", id, n.Table().Epoch, ids[0], first.Table().Epoch)
 		}
-		if n.Waiting() != 0 || n.resends.Load() != 0 || n.shards.kept != 0 {
-			s.t.Errorf("%s: %d calls, %d resends, %d kept", id, n.Waiting(), n.resends.Load(), n.shards.kept)
+		if n.Waiting() != 0 || n.resends.Load() != 0 || n.shards.keptCount() != 0 {
+			s.t.Errorf("%s: %d calls, %d resends, %d kept", id, n.Waiting(), n.resends.Load(), n.shards.keptCount())
 		}
 		n.actors.Each(UserKind, func(m *Mailbox) {
 			if o, _ := n.Table().Owner(m.Address().Shard()); o.ID != id {
