@@ -108,8 +108,8 @@ func FuzzEnvelope(f *testing.F) {
 		}
 		n.shards.mu.Lock()
 		defer n.shards.mu.Unlock()
-		if n.resends.Load() > maxResends || n.shards.keptCount() > maxKept {
-			t.Errorf("%d resends, %d kept", n.resends.Load(), n.shards.keptCount())
+		if n.resends.Load() > maxResends || n.shards.kept > maxKept {
+			t.Errorf("%d resends, %d kept", n.resends.Load(), n.shards.kept)
 		}
 	})
 }
