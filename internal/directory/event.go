@@ -31,7 +31,7 @@ func (e Event) Deactivated() (users []presence.UserID) {
 	return users
 }
 
-// GoneOrBack returns the users for whom Snapshot.Gone has changed, or the id to which they are retired.
+// GoneOrBack returns the users for whom Snapshot.Gone or Snapshot.Vacant has changed, or the id to which they are retired.
 func (e Event) GoneOrBack() (users []presence.UserID) {
 	if e.Before.counts.Inactive+e.Before.renamed+e.After.counts.Inactive+e.After.renamed == 0 {
 		return nil
@@ -40,7 +40,8 @@ func (e Event) GoneOrBack() (users []presence.UserID) {
 		spellings := slices.Concat([]presence.UserID{person}, e.Before.OtherSpellings(person, ""), e.After.OtherSpellings(person, ""))
 		for _, u := range slices.Compact(spellings) {
 			was, _ := e.Before.Successor(u)
-			if is, _ := e.After.Successor(u); was != is || e.Before.Gone(u) != e.After.Gone(u) {
+			is, _ := e.After.Successor(u)
+			if was != is || e.Before.Gone(u) != e.After.Gone(u) || e.Before.Vacant(u) != e.After.Vacant(u) {
 				users = append(users, u)
 			}
 		}

@@ -245,6 +245,17 @@ func (s *Snapshot) Gone(u presence.UserID) bool {
 	return own.listed == nil && e != nil && e.inactive
 }
 
+// Vacant reports whether a source has deleted the person whose id u derives from a name. The source may give that name,
+// and so the id, to somebody else.
+func (s *Snapshot) Vacant(u presence.UserID) bool {
+	own := s.user(u)
+	if own.listed != nil || own.claimed == nil || !own.claimed.isLockOut() {
+		return false
+	}
+	id, ok := presence.OrgID(u.MRI)
+	return ok && presence.IsNameGUID(id)
+}
+
 // OtherSpellings returns the ids under which the user u may have stored data before a source listed them: that of the
 // name in lower case, and that of typed if it is the same name.
 func (s *Snapshot) OtherSpellings(u presence.UserID, typed string) (ids []presence.UserID) {

@@ -41,9 +41,13 @@ func (u *user) followRenames(now time.Time) {
 	}
 	u.renames.due = false
 	if r.gone {
-		if to, retired := r.env.Directory(r.id.Tenant).Successor(r.id); retired {
+		people := r.env.Directory(r.id.Tenant)
+		if to, retired := people.Successor(r.id); retired {
 			u.sendToSuccessor(to, now)
 			return
+		}
+		if people.Vacant(r.id) {
+			u.vacate(now)
 		}
 	}
 	var changed []presence.Element
@@ -56,6 +60,26 @@ func (u *user) followRenames(now time.Time) {
 		}
 	}
 	u.commitDerived(changed, now)
+}
+
+// vacate removes what the next holder of a deleted person's name would inherit. What hides the user stays, because the
+// source may list the same person again.
+func (u *user) vacate(now time.Time) {
+	var removed []presence.Element
+	for _, e := range u.record.Elements() {
+		kind, _ := e.Key.Split()
+		keep := kind == presence.KindBlock && !e.Key.Setting() && !e.Key.Favourite()
+		switch v := e.Value.(type) {
+		case presence.Preferred:
+			keep = v.Availability == presence.Offline
+		case presence.Session:
+			keep = !v.App // a device's session ends with its connection
+		}
+		if !keep && e.Live(now) {
+			removed = append(removed, presence.Element{Key: e.Key, Stamp: order.Successor(e.Stamp)})
+		}
+	}
+	u.commitDerived(removed, now)
 }
 
 // renamedKey returns the key that replaces a block or favourite of a retired id.
