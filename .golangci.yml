@@ -41,36 +41,36 @@ linters:
           files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,ending,inbound,order,parse,pause,rawsocket,recent,spelling}/**", "!$test"]
           list-mode: lax
           deny: *project
-          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/internal/pause]
+          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/internal/base/pause]
         client:
           files: ["${base-path}/client/**", "!$test"]
           list-mode: lax
           deny: *project
-          allow: [rollcall/limit, rollcall/presence, rollcall/trouter, rollcall/messages, rollcall/internal/pause]
+          allow: [rollcall/limit, rollcall/presence, rollcall/trouter, rollcall/messages, rollcall/internal/base/pause]
         cluster:
           files: ["${base-path}/cluster/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter,
-            rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/internal/backlog,
-            rollcall/internal/inbound, rollcall/internal/order, rollcall/internal/parse, rollcall/internal/pause,
-            rollcall/internal/rawsocket, rollcall/internal/spelling, rollcall/cluster]
+            rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/actors/internal/backlog,
+            rollcall/internal/base/inbound, rollcall/internal/base/order, rollcall/internal/base/parse, rollcall/internal/base/pause,
+            rollcall/internal/base/rawsocket, rollcall/internal/base/parse, rollcall/cluster]
         store:
           files: ["${base-path}/persistence/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter,
-            rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/internal/backlog,
-            rollcall/internal/inbound, rollcall/internal/order, rollcall/internal/parse, rollcall/internal/pause,
-            rollcall/internal/rawsocket, rollcall/internal/recent, rollcall/internal/spelling, rollcall/persistence]
+            rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/actors/internal/backlog,
+            rollcall/internal/base/inbound, rollcall/internal/base/order, rollcall/internal/base/parse, rollcall/internal/base/pause,
+            rollcall/internal/base/rawsocket, rollcall/internal/base/recent, rollcall/internal/base/parse, rollcall/persistence]
         # Connectors and the agent reach a node only through the public API and the Go SDK.
         connectors:
           files: ["${base-path}/internal/{connectors,agent}/**", "!${base-path}/internal/connectors/sip/siptest/**", "!${base-path}/internal/agent/desktoptest/**", "!${base-path}/internal/connectors/calendars/calendartest/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/client, rollcall/limit, rollcall/saved, rollcall/presence, rollcall/messages, rollcall/panics,
-            rollcall/internal/outbound, rollcall/internal/parse, rollcall/internal/pause, rollcall/internal/refresh,
-            rollcall/internal/spelling, rollcall/internal/connectors, rollcall/internal/agent]
+            rollcall/internal/base/outbound, rollcall/internal/base/parse, rollcall/internal/base/pause, rollcall/internal/base/refreshtoken,
+            rollcall/internal/base/parse, rollcall/internal/connectors, rollcall/internal/agent]
         # From here on each rule lists the layers above it.
         replication:
           files: ["${base-path}/replication/**", "${base-path}/internal/{apikey,connectorstore,cookiekeys,directory,directories,replicated,policy,revocation,signouts,histories}/**", "!$test"]
@@ -129,7 +129,7 @@ linters:
             - {pkg: rollcall/test, desc: imports only point down}
         # The rules and the basics do no I/O and take no locks. forbidigo keeps them from reading the clock.
         pure:
-          files: ["${base-path}/{limit,shard,saved,presence,trouter,replication/protocol,internal/agent/rules,internal/tally,internal/connectors/sip/dialoginfo,internal/connectors/sip/subscriber}/**", "${base-path}/internal/health/*.go", "!$test"]
+          files: ["${base-path}/{limit,shard,saved,presence,trouter,replication/protocol,internal/agent/rules,internal/directory/groupcount,internal/connectors/sip/dialoginfo,internal/connectors/sip/subscriber}/**", "${base-path}/internal/admin/health/*.go", "!$test"]
           list-mode: lax
           allow: [net/netip, net/url]
           deny: [{pkg: net}, {pkg: os}, {pkg: sync}, {pkg: syscall}]
@@ -144,7 +144,7 @@ linters:
           files: [$all, "!${base-path}/{actors,cluster,cmd}/**", "!$test"]
           deny: [{pkg: github.com/asynkron/protoactor-go}]
         http:
-          files: [$all, "!${base-path}/{gateway,internal/admin,internal/agent,internal/connectors,internal/company,internal/node,internal/outbound,internal/scim,internal/signin,internal/testkit,internal/unread,client,web,load,cmd,test}/**", "!$test"]
+          files: [$all, "!${base-path}/{gateway,internal/admin,internal/agent,internal/connectors,internal/directory/democompany,internal/node,internal/base/outbound,internal/directory/source/scim,internal/signin,internal/testkit,internal/warnings,client,web,load,cmd,test}/**", "!$test"]
           deny: [{pkg: net/http}]
         command-line:
           files: [$all, "!${base-path}/{cmd,load/view,internal/testkit}/**", "!$test"]
@@ -174,7 +174,7 @@ linters:
           files: [$all, "!${base-path}/internal/agent/{sense,desktoptest}/**", "!$test"]
           deny: [{pkg: github.com/godbus}, {pkg: github.com/jezek/xgb}, {pkg: github.com/jfreymuth/pulse}, {pkg: github.com/ebitengine/purego}]
         ldap:
-          files: [$all, "!${base-path}/internal/ldapsync/**", "!$test"]
+          files: [$all, "!${base-path}/internal/directory/source/ldapsync/**", "!$test"]
           deny: [{pkg: github.com/go-ldap}]
         recurrence-rules:
           files: [$all, "!${base-path}/internal/connectors/ical/**", "!$test"]
@@ -183,10 +183,10 @@ linters:
           files: [$all, "!${base-path}/internal/connectors/calendars/caldav/**", "!$test"]
           deny: [{pkg: github.com/emersion}]
         sip:
-          files: [$all, "!${base-path}/internal/connectors/sip/link/**", "!$test"]
+          files: [$all, "!${base-path}/internal/connectors/sip/exchange/**", "!$test"]
           deny: [{pkg: github.com/emiago/sipgo}, {pkg: github.com/icholy/digest}]
         age:
-          files: [$all, "!${base-path}/cmd/node/internal/backupfile/**", "!$test"]
+          files: [$all, "!${base-path}/cmd/node/internal/backupcmd/backupfile/**", "!$test"]
           deny: [{pkg: filippo.io/age}]
         jose:
           files: [$all, "!${base-path}/gateway/auth/**", "!$test"]

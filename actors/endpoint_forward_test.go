@@ -8,7 +8,7 @@ import (
 
 	"rollcall/actors/internal/endpoint"
 	"rollcall/cluster"
-	"rollcall/internal/inbound"
+	"rollcall/internal/base/inbound"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"

@@ -7,8 +7,8 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
 	"rollcall/internal/replicated"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -44,7 +44,7 @@ func TestErasureIsObeyedWhileNoDiskStoresIt(t *testing.T) {
 		wait(3 * replicated.CompareInterval)
 		d.wants(u, presence.Offline, presence.ActOffline)
 		for _, p := range nodes {
-			if err := p.Tables().Unfinished(); err != nil {
+			if err := p.env.Tables.Unfinished(); err != nil {
 				t.Errorf("%s: %v", p.id, err)
 			}
 		}
@@ -66,7 +66,7 @@ func TestErasureKeepsALaterWrite(t *testing.T) {
 
 			var err error
 			if interrupted {
-				_, err = nodes[1].Tables().BeginErasure(t.Context(), u, order.VersionAt(sent))
+				_, err = nodes[1].env.Tables.BeginErasure(t.Context(), u, order.VersionAt(sent))
 				wait(3 * replicated.CompareInterval)
 			} else {
 				_, err = nodes[1].Erase(inbound.NewContext(t.Context(), inbound.Request{SentAt: sent}), u)

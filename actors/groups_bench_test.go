@@ -7,7 +7,7 @@ import (
 
 	"rollcall/actors/internal/group"
 	"rollcall/actors/internal/write"
-	"rollcall/internal/tally"
+	"rollcall/internal/directory/groupcount"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
@@ -32,7 +32,7 @@ func BenchmarkPublishInGroups(b *testing.B) {
 			testkit.Eventually(b, "the snapshots are there", func() bool { return total(sinks) >= int64(watchers*len(users)) })
 			s := newStaff(b, users, w)
 			for i := range groups {
-				w.board(bob).show(s.team(fmt.Sprint("team", i), users[:publishers]...), tally.Window{Size: 50}).await()
+				w.board(bob).show(s.team(fmt.Sprint("team", i), users[:publishers]...), groupcount.Window{Size: 50}).await()
 			}
 			var spent [2]time.Duration
 			b.ResetTimer()
@@ -81,10 +81,10 @@ func BenchmarkOpenGroup(b *testing.B) {
 					w.publishRound(users, 0, people)
 				}
 				before, begin := heap(), time.Now()
-				w.board(bob).show(group.Everybody, tally.Window{Size: 100}).await()
+				w.board(bob).show(group.Everybody, groupcount.Window{Size: 100}).await()
 				b.ReportMetric(time.Since(begin).Seconds()*1000, "ms/first-viewer")
 				begin = time.Now()
-				w.board(carol).show(group.Everybody, tally.Window{Size: 100}).await()
+				w.board(carol).show(group.Everybody, groupcount.Window{Size: 100}).await()
 				b.ReportMetric(time.Since(begin).Seconds()*1000, "ms/second-viewer")
 				b.ReportMetric((float64(heap())-float64(before))/people, "B/member")
 				w.store.stop()

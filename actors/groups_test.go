@@ -14,7 +14,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/directory"
-	"rollcall/internal/tally"
+	"rollcall/internal/directory/groupcount"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -97,7 +97,7 @@ func (w *world) board(viewer presence.UserID) *board {
 	return b
 }
 
-func (b *board) show(id string, w tally.Window) *board {
+func (b *board) show(id string, w groupcount.Window) *board {
 	b.t.Helper()
 	if err := b.Watch(GroupRequest{Name: "a", Group: id, Window: w}); err != nil {
 		b.t.Fatal(err)
@@ -184,8 +184,8 @@ func TestGroupFollowsStatesAndMembers(t *testing.T) {
 		id := s.team("sales", bob, alice)
 		w.publish(alice, w.available())
 		w.publish(carol, w.busy())
-		team := w.board(bob).show(id, tally.Window{Size: 10})
-		free := w.board(bob).show(group.Everybody, tally.Window{Size: 10, Availability: []presence.Availability{presence.Available}})
+		team := w.board(bob).show(id, groupcount.Window{Size: 10})
+		free := w.board(bob).show(group.Everybody, groupcount.Window{Size: 10, Availability: []presence.Availability{presence.Available}})
 		wait(groupSoon)
 		team.shows("1 Available, 1 Offline", "alice=Available bob=Offline")
 		free.shows("1 Available, 1 Busy, 1 Offline", "alice=Available")
@@ -237,7 +237,7 @@ func TestGroupRevealsNoHiddenMember(t *testing.T) {
 			w.publish(alice, blocking(bob))
 			w.publish(carol, put(presence.PreferredKey, presence.Preferred{Availability: presence.Offline, Activity: presence.ActOffWork}, time.Now().Add(time.Hour)))
 			begin := time.Now()
-			b, other := w.board(bob).show(group.Everybody, tally.Window{Size: 10}), w.board(erin).show(group.Everybody, tally.Window{Size: 10})
+			b, other := w.board(bob).show(group.Everybody, groupcount.Window{Size: 10}), w.board(erin).show(group.Everybody, groupcount.Window{Size: 10})
 			for i := range 40 {
 				wait(170 * time.Millisecond)
 				if hiddenChange {
@@ -274,7 +274,7 @@ func TestGroupFollowsBlocksAcrossNodes(t *testing.T) {
 		u := n.userOn("n2", "pub")
 		newStaff(t, []presence.UserID{u}, nodes[0].world)
 		nodes[0].publish(u, nodes[0].busy())
-		b, wall := nodes[0].board(bob).show(group.Everybody, tally.Window{}), nodes[0].board(carol).show(group.Everybody, tally.Window{})
+		b, wall := nodes[0].board(bob).show(group.Everybody, groupcount.Window{}), nodes[0].board(carol).show(group.Everybody, groupcount.Window{})
 		for _, step := range []struct {
 			publish    Publish
 			bob, carol string
@@ -300,7 +300,7 @@ func TestGroupFramesArePacedAndBounded(t *testing.T) {
 		newStaff(t, users, w)
 		b := w.board(bob)
 		b.padding = 2000
-		b.show(group.Everybody, tally.Window{Size: group.MaxWindow})
+		b.show(group.Everybody, groupcount.Window{Size: group.MaxWindow})
 		wait(time.Second)
 		if rows := b.rows(); len(rows) != len(users) || b.largest > group.MaxFrameBytes+2100 {
 			t.Fatalf("%d members arrived, in frames of up to %d bytes", len(rows), b.largest)
@@ -338,15 +338,15 @@ func TestGroupLimitsOfAGateway(t *testing.T) {
 		s := newStaff(t, users, w)
 		first, second, same := s.team("first", users[:4]...), s.team("second", users[4:]...), s.team("same", users[:4]...)
 		refused := func(id string) bool {
-			b := w.board(bob).show(id, tally.Window{})
+			b := w.board(bob).show(id, groupcount.Window{})
 			defer b.Close()
 			wait(groupSoon)
 			last, _ := b.frames()
 			return errors.Is(last.Err, messages.ErrOverloaded)
 		}
-		a, b := w.board(bob).show(first, tally.Window{Size: 40}), w.board(bob).show(same, tally.Window{})
+		a, b := w.board(bob).show(first, groupcount.Window{Size: 40}), w.board(bob).show(same, groupcount.Window{})
 		wait(groupSoon)
-		if err := w.board(bob).Watch(GroupRequest{Name: "a", Group: first, Window: tally.Window{Size: 40}}); !errors.Is(err, messages.ErrOverloaded) {
+		if err := w.board(bob).Watch(GroupRequest{Name: "a", Group: first, Window: groupcount.Window{Size: 40}}); !errors.Is(err, messages.ErrOverloaded) {
 			t.Errorf("too many rows: %v", err)
 		}
 		if !refused(s.team("third", users[:2]...)) {
@@ -372,7 +372,7 @@ func TestGroupSurvivesHandoffLossAndDeath(t *testing.T) {
 		newStaff(t, users, nodes[0].world)
 		hider := users[slices.IndexFunc(users, func(u presence.UserID) bool { return nodes[1].Hosts(u) })]
 		nodes[0].publish(hider, blocking(bob))
-		b := nodes[0].board(bob).show(group.Everybody, tally.Window{})
+		b := nodes[0].board(bob).show(group.Everybody, groupcount.Window{})
 		all := func(p func() Publish, counts string, within time.Duration) {
 			t.Helper()
 			for _, u := range append(users[:99:99], hider) {
@@ -411,7 +411,7 @@ func TestGroupIsRefusedWithAReleasedMember(t *testing.T) {
 	inNetwork(t, func(t *testing.T, n *network) {
 		nodes := n.startWithGroups(2)
 		newStaff(t, crowdOf(5), nodes[0].world)
-		b := nodes[0].board(bob).show(group.Everybody, tally.Window{})
+		b := nodes[0].board(bob).show(group.Everybody, groupcount.Window{})
 		wait(groupPace)
 		b.shows("5 Offline", "")
 		released := nodes[1].self

@@ -13,7 +13,7 @@ import (
 func (w *world) revoke(u presence.UserID, r *messages.Revocation) {
 	w.t.Helper()
 	r.Tenant, r.Mri = u.Tenant[:], u.MRI
-	if err := w.Revocations().Stamp(r); err != nil {
+	if err := w.data.Revocations.Stamp(r); err != nil {
 		w.t.Fatal(err)
 	}
 	w.put(r)
@@ -22,7 +22,7 @@ func (w *world) revoke(u presence.UserID, r *messages.Revocation) {
 // put adds a stamped revocation on this node only.
 func (w *world) put(r *messages.Revocation) {
 	w.t.Helper()
-	if err := w.Revocations().Put(w.t.Context(), r); err != nil {
+	if err := w.data.Revocations.Put(w.t.Context(), r); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -35,7 +35,7 @@ func TestNodesLearnTheRevocationsThatTheyMissed(t *testing.T) {
 		refused := func(u presence.UserID, app string, issued time.Time, want bool) {
 			t.Helper()
 			for _, p := range nodes {
-				if got := p.Revocations().OfToken(u, app, issued); (got != nil) != want {
+				if got := p.data.Revocations.OfToken(u, app, issued); (got != nil) != want {
 					t.Errorf("%s, %s with %q: %v", p.id, u, app, got)
 				}
 			}
@@ -53,15 +53,15 @@ func TestNodesLearnTheRevocationsThatTheyMissed(t *testing.T) {
 		refused(carol, "", now, false)
 
 		nodes[1].revoke(alice, &messages.Revocation{Lifted: true})
-		sum := nodes[1].Revocations().Sum()
+		sum := nodes[1].data.Revocations.Sum()
 		nodes[0].put(&messages.Revocation{Tenant: home[:], Mri: "8:spent", Version: 1, Lifted: true})
-		if nodes[0].Revocations().Put(t.Context(), &messages.Revocation{}) == nil {
+		if nodes[0].data.Revocations.Put(t.Context(), &messages.Revocation{}) == nil {
 			t.Error("an invalid revocation was accepted")
 		}
 		time.Sleep(2 * replicated.CompareInterval)
 		refused(alice, "", now, false)
 		refused(carol, "", now, true)
-		if nodes[0].Revocations().Sum() != sum || nodes[1].Revocations().Sum() != sum {
+		if nodes[0].data.Revocations.Sum() != sum || nodes[1].data.Revocations.Sum() != sum {
 			t.Error("a revocation that is spent, or is none, was kept")
 		}
 	})

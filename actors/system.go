@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/actors/internal/admission"
+	"rollcall/actors/internal/backlog"
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/group"
@@ -22,13 +23,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
-	"rollcall/internal/apikey"
-	"rollcall/internal/backlog"
-	"rollcall/internal/connectorstore"
-	"rollcall/internal/cookiekeys"
-	"rollcall/internal/histories"
-	"rollcall/internal/revocation"
-	"rollcall/internal/signouts"
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/persistence"
@@ -82,6 +77,8 @@ type Config struct {
 // System is the facade for the actors of one node and the client for all actors of the cluster. Its
 // methods are safe for concurrent use.
 type System struct {
+	dataHolder // for clusterdata.Of
+
 	env           *env.Env
 	node          *cluster.Node
 	writes        *write.Stamper
@@ -93,15 +90,12 @@ type System struct {
 	users         user.Client
 	tenants       tenant.Client
 	subscriptions subscription.Service
-	revocations   *revocation.Revocations
-	cookieKeys    *cookiekeys.Keys
-	signOuts      *signouts.SignOuts
-	keys          *apikey.Keys
-	connectors    *connectorstore.Store
-	histories     *histories.Service
+	data          *clusterdata.Data
 	gained        chan struct{}
 	closing       sync.Once
 }
+
+type dataHolder = clusterdata.Holder
 
 // New loads the policies and revocations and starts the node's actor runtime.
 func New(c Config) (*System, error) {
@@ -119,12 +113,10 @@ func New(c Config) (*System, error) {
 	s.admission = admission.New(e, func() { s.owner.NoteLoginsQueued() })
 	s.node = s.newNode(c)
 	e.Node = s.node
-	if err := s.openTables(c); err != nil {
-		e.Tables.Close()
+	if err := s.openData(c); err != nil {
 		s.node.Close()
 		return nil, err
 	}
-	s.startHistories(c.Replicator)
 	s.startActors(c)
 	if c.Replicator != nil {
 		c.Replicator.PacePulls(s.BackgroundGate(minPullRate).Wait)
@@ -164,7 +156,7 @@ func (s *System) newNode(c Config) *cluster.Node {
 // startActors connects the node's two roles, gateway and owner, to each other and to the cluster.
 func (s *System) startActors(c Config) {
 	e := s.env
-	s.users = user.Client{Env: e, Writes: s.writes, Histories: s.histories}
+	s.users = user.Client{Env: e, Writes: s.writes, Histories: s.data.History}
 	s.tenants = tenant.Client{Env: e, Writes: s.writes}
 	s.subscriptions = subscription.Service{Env: e, Writes: s.writes}
 	s.gateway = endpoint.NewGateway(endpoint.Config{
@@ -173,7 +165,7 @@ func (s *System) startActors(c Config) {
 	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: group.DefaultLimits})
 	s.owner = user.NewOwner(user.Config{
 		Env: e, Writes: s.writes, Store: c.Store, Local: &s.gateway.Deliverer, HostSubscription: s.subscriptions.Host,
-		KeepsHistory: s.histories.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },
+		KeepsHistory: s.data.History.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },
 	})
 	s.interest = interest.NewSync(e, interest.Gateway{Sums: s.gateway.Sums(), Busy: s.gateway.Reregistering, Reregister: s.reregister})
 	cluster.Handle(s.node, s.onServing)
@@ -200,7 +192,7 @@ func (s *System) Close() {
 		s.gateway.Close()
 		s.node.Close()
 		s.gateway.ReleaseWaiters()
-		s.histories.Close()
+		s.data.History.Close()
 	})
 }
 

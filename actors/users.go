@@ -9,8 +9,8 @@ import (
 	"rollcall/actors/internal/tenant"
 	"rollcall/actors/internal/user"
 	"rollcall/actors/internal/write"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
 	"rollcall/presence"
 )
 

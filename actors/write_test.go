@@ -13,7 +13,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
-	"rollcall/internal/inbound"
+	"rollcall/internal/base/inbound"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -292,7 +292,7 @@ func TestDelayedRevocationReplacesNoLaterOne(t *testing.T) {
 		wait(time.Second)
 		s.live.revoke(bob, &messages.Revocation{})
 		lift := &messages.Revocation{Tenant: home[:], Mri: bob.MRI, Lifted: true}
-		if err := s.live.Revocations().StampContext(held, lift); !errors.Is(err, messages.ErrMoved) {
+		if err := s.live.data.Revocations.StampContext(held, lift); !errors.Is(err, messages.ErrMoved) {
 			t.Errorf("the stale lifting: %v", err)
 		}
 	})

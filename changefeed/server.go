@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/internal/recent"
+	"rollcall/internal/base/recent"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"

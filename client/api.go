@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/messages"
 	"rollcall/presence"
 )

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/messages"
 )
 

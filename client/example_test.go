@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rollcall/client"
-	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
+	product "rollcall/internal/node"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
@@ -145,17 +145,17 @@ func exampleNode() (url string, token func(login string) func(context.Context) (
 	if err != nil {
 		log.Panic(err)
 	}
-	public, err := gateway.Listen("127.0.0.1:0")
+	public, err := product.Listen("127.0.0.1:0")
 	if err != nil {
 		log.Panic(err)
 	}
 	url = "http://" + public.Addr().String()
-	issuer, err := devissuer.New(devissuer.Config{URL: url + "/dev", Audience: gateway.Audience})
+	issuer, err := devissuer.New(devissuer.Config{URL: url + "/dev", Audience: product.Audience})
 	if err != nil {
 		log.Panic(err)
 	}
-	n, err := gateway.Start(context.Background(), gateway.Config{
-		Server: gateway.ServerConfig{Public: public}, Base: url, Issuer: issuer,
+	n, err := product.Start(context.Background(), product.Config{
+		Server: product.ServerConfig{Public: public}, Base: url, Issuer: issuer,
 		Store: persistence.Config{Dir: dir, NoSync: true, Ballast: -1, Fatal: func(err error) { log.Panic(err) }},
 	})
 	if err != nil {

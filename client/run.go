@@ -18,7 +18,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/messages"
 )
 

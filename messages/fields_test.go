@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"rollcall/internal/fields"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -20,7 +20,7 @@ import (
 // conversion sets every field of the message.
 func checkRoundTrip[T any, M proto.Message](t *testing.T, zero T, to func(T) M, from func(M) (T, error), skip ...string) {
 	t.Helper()
-	full, variants := fields.Vary(zero, skip...)
+	full, variants := testkit.VaryFields(zero, skip...)
 	checkAllSet(t, to(full).ProtoReflect())
 	for _, want := range append(slices.Collect(maps.Values(variants)), full) {
 		got, err := from(to(want))
@@ -51,7 +51,7 @@ func checkAllSet(t *testing.T, m protoreflect.Message) {
 }
 
 func TestConversionsKeepEveryField(t *testing.T) {
-	element, _ := fields.Vary(presence.Element{}, "Element.Value")
+	element, _ := testkit.VaryFields(presence.Element{}, "Element.Value")
 	checkRoundTrip(t, presence.Element{}, FromElement, ToElement, "Element.Value")
 
 	values := []presence.Value{
@@ -87,9 +87,9 @@ func TestConversionsKeepEveryField(t *testing.T) {
 }
 
 func TestSettingsAreBlocksToReleasedNodes(t *testing.T) {
-	plan, _ := fields.Vary(presence.Plan{})
+	plan, _ := testkit.VaryFields(presence.Plan{})
 	hours := presence.WorkingHours{Zone: "UTC", Location: time.UTC, Shifts: []presence.Shift{{Day: time.Friday, Start: time.Hour, Length: time.Minute}}}
-	calendar, _ := fields.Vary(presence.KeyedCalendar{})
+	calendar, _ := testkit.VaryFields(presence.KeyedCalendar{})
 	for key, value := range map[presence.Key]presence.Value{
 		presence.PlanKey("a-1"): plan, presence.WorkingHoursKey: hours, presence.KeyedCalendarKey("Work.1"): calendar,
 	} {
@@ -111,7 +111,7 @@ func TestSettingsAreBlocksToReleasedNodes(t *testing.T) {
 }
 
 func TestItemsShowEveryFieldOfAState(t *testing.T) {
-	full, variants := fields.Vary(presence.State{}, "State.Agreed", "State.Hiding", "State.Since") // routes add these
+	full, variants := testkit.VaryFields(presence.State{}, "State.Agreed", "State.Hiding", "State.Since") // routes add these
 	for path, s := range variants {
 		if bytes.Equal(EncodeItemJSON("8:a", 1, s), EncodeItemJSON("8:a", 1, full)) {
 			t.Errorf("Item leaves out %s", path)

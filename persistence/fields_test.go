@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"rollcall/internal/fields"
+	"rollcall/internal/testkit"
 	"rollcall/persistence/internal/kv"
 	"rollcall/presence"
 )
@@ -32,7 +32,7 @@ func wantEqual[T any](t *testing.T, source string, got, want T) {
 
 // fullCommit returns a commit in which every stored field is set.
 func fullCommit() Commit {
-	state, _ := fields.Vary(presence.State{})
+	state, _ := testkit.VaryFields(presence.State{})
 	v := versionAt(noon)
 	return Commit{User: user(contoso, 1), Elements: []presence.Element{note(v, "back soon")}, State: state, Version: v, Wake: noon.Add(time.Hour)}
 }

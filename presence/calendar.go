@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 )
 
 // Limits on keyed calendars.
@@ -23,14 +22,6 @@ type KeyedCalendar struct {
 }
 
 func (KeyedCalendar) value() {}
-
-var calendarPrefix = string(KeyedCalendarKey(""))
-
-// KeyedCalendarKey returns the key of the element that holds the [KeyedCalendar] with the given id.
-func KeyedCalendarKey(id string) Key { return settingKey("calendar:" + id) }
-
-// CalendarID is the inverse of [KeyedCalendarKey]. It reports false for other keys.
-func (k Key) CalendarID() (string, bool) { return strings.CutPrefix(string(k), calendarPrefix) }
 
 // CheckCalendarKey returns [ErrBadID] unless id can be the id of a [KeyedCalendar].
 func CheckCalendarKey(id string) error {

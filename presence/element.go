@@ -55,16 +55,11 @@ func LocationKey(layer Layer) Key { return KindLocation + "/" + Key(layer.String
 // BlockKey returns the key of the element that blocks u.
 func BlockKey(u UserID) Key { return KindBlock + "/" + Key(u.String()) }
 
-// LastSeenKey is the key of the setting that hides the user's "last seen" time. It has the form of a block of a
-// reserved user, so that nodes of the first release store and replicate it too.
-var LastSeenKey = BlockKey(UserID{Tenant: reservedTenant, MRI: "8:lastseen"})
-
-var reservedTenant = TenantID{255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255}
-
 // WatchKey returns the key of the list of users that an endpoint watches.
 func WatchKey(endpoint string) Key { return KindWatch + "/" + Key(endpoint) }
 
-// Split returns the kind and the id of k. The id is empty for kinds that occur only once.
+// Split returns the two parts of k as it is stored: a kind, and an id that is empty for kinds that occur only once. For
+// the kind that rules go by, see [Key.Kind].
 func (k Key) Split() (kind, rest string) {
 	kind, rest, _ = strings.Cut(string(k), "/")
 	return kind, rest

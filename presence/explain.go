@@ -68,7 +68,7 @@ func Explain(r *Record, now time.Time, rules Rules, last State) Explanation {
 	for _, e := range r.Elements() {
 		_, planned := e.Value.(Plan)
 		c, ok := CalendarOf(e.Value)
-		if kind, _ := e.Key.Split(); kind == KindBlock && !planned && !ok || kind == KindWatch {
+		if kind := e.Key.Kind(); e.Key.Choice() && !planned || kind == KindKeyedCalendar && !ok || kind == KindWatch {
 			continue
 		}
 		if !ok || !e.liveAt(v.ms) {

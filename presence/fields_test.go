@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/internal/fields"
+	"rollcall/internal/testkit"
 )
 
 // Replicas with the same stamp on different contents converge only if the comparison covers every stored field.
@@ -22,7 +22,7 @@ func TestMergeComparesEveryField(t *testing.T) {
 		}
 	}
 	for _, zero := range values {
-		full, variants := fields.Vary(zero, "Session.Known") // never stored or sent
+		full, variants := testkit.VaryFields(zero, "Session.Known") // never stored or sent
 		for path, variant := range variants {
 			converge(path, Element{Key: "k", Value: full}, Element{Key: "k", Value: variant})
 		}
@@ -30,7 +30,7 @@ func TestMergeComparesEveryField(t *testing.T) {
 			t.Errorf("%T has no rank, or differs from itself", zero)
 		}
 	}
-	full, variants := fields.Vary(Element{}, "Element.Value")
+	full, variants := testkit.VaryFields(Element{}, "Element.Value")
 	for path, variant := range variants {
 		converge(path, full, variant)
 	}

@@ -23,12 +23,6 @@ type Plan struct {
 
 func (Plan) value() {}
 
-// PlanKey returns the key of the plan with the given id.
-func PlanKey(id string) Key { return settingKey("plan-" + id) }
-
-// PlanID is the inverse of [PlanKey]. It reports false for other keys.
-func (k Key) PlanID() (string, bool) { return strings.CutPrefix(string(k), planPrefix) }
-
 // CheckPlanID returns [ErrBadID] unless id has 1 to [MaxPlanID] lower-case letters, digits and hyphens.
 func CheckPlanID(id string) error {
 	if id == "" || len(id) > MaxPlanID || strings.Trim(id, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {

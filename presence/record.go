@@ -154,12 +154,11 @@ func under(k Key, kind string) bool {
 }
 
 func fixed(k Key) bool {
-	kind, _ := k.Split()
-	switch kind {
-	case KindPreferred, KindNote, KindCalendar, KindLocation:
+	switch k.Kind() {
+	case KindPreferred, KindNote, KindCalendar, KindLocation, KindErasure:
 		return true
 	}
-	return k == ErasedKey
+	return false
 }
 
 // Input at a device is not stored, because that would cost a write for every few keystrokes. Only the moment at which a
@@ -379,10 +378,6 @@ func (r *Record) forget(kind string, n int) []Key {
 		return e.Value == nil && k == kind && older(e, last) <= 0
 	})
 }
-
-// ErasedKey is the key of the marker whose stamp records when a user's data was erased. The marker has the form of a
-// cleared block, which nodes of every release keep permanently, replicate, and never show.
-var ErasedKey = BlockKey(UserID{Tenant: reservedTenant, MRI: "8:erased"})
 
 // Erased returns the version of the user's latest erasure, or 0 if there was none.
 func (r *Record) Erased() Version {

@@ -18,7 +18,7 @@ import (
 
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/wheel"

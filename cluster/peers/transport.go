@@ -15,7 +15,7 @@ import (
 	"rollcall/cluster/peers/internal/link"
 	"rollcall/cluster/peers/internal/remoting"
 	"rollcall/cluster/ratelog"
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 )
 
 // Protocol is the version of the protocol between nodes that this node speaks and announces. Version 3 added

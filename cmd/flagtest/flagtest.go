@@ -54,9 +54,15 @@ func Kept(t *testing.T, commands any) {
 
 // of returns a sorted line for each visible command, flag and argument.
 func of(k *kong.Kong) (lines []string) {
-	for _, command := range k.Model.Leaves(true) {
+	for _, command := range runnable(k.Model.Node) {
 		path := command.Path()
 		lines = append(lines, path)
+		for _, child := range command.Children { // a subcommand may have been an argument of its parent
+			lines = append(lines, path+": argument 1")
+			if len(child.Positional) > 0 && child.Positional[0].IsCumulative() {
+				lines = append(lines, path+": argument 2 and more")
+			}
+		}
 		for i, argument := range command.Positional {
 			lines = append(lines, fmt.Sprintf("%s: argument %d%s", path, i+1, map[bool]string{true: " and more"}[argument.IsCumulative()]))
 		}
@@ -76,4 +82,18 @@ func of(k *kong.Kong) (lines []string) {
 	}
 	slices.Sort(lines)
 	return lines
+}
+
+// runnable returns the visible commands below parent that need no subcommand.
+func runnable(parent *kong.Node) (commands []*kong.Node) {
+	for _, command := range parent.Children {
+		if command.Hidden {
+			continue
+		}
+		if len(command.Children) == 0 || command.Target.Addr().MethodByName("Run").IsValid() {
+			commands = append(commands, command)
+		}
+		commands = append(commands, runnable(command)...)
+	}
+	return commands
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 
+	"rollcall/cmd/internal/help"
+
 	"github.com/alecthomas/kong"
 )
 
@@ -32,7 +34,7 @@ func writeCommand(b *strings.Builder, parent string, n *kong.Node) {
 	for _, argument := range n.Positional {
 		title += " " + argument.Summary()
 	}
-	fmt.Fprintf(b, ".SS %s\n%s\n", escape(title), escape(n.Help))
+	fmt.Fprintf(b, ".SS %s\n%s\n", escape(title), escape(help.Description(n)))
 	for _, argument := range n.Positional {
 		fmt.Fprintf(b, ".TP\n.I %s\n%s\n", escape(argument.Name), escape(argument.Help))
 	}

@@ -1,13 +1,13 @@
 package main
 
 import (
-	"net/url"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"rollcall/internal/agent/desktoptest"
+	"rollcall/internal/testkit/nodetest"
 	"rollcall/internal/testkit/nodetest/fromflags"
 )
 
@@ -22,10 +22,7 @@ func agentSays(t *testing.T, args ...string) string {
 func TestAgentReadsAKeyOnlyFromStandardInput(t *testing.T) {
 	home := desktoptest.Isolate(t)
 	m := fromflags.Start(t)
-	token, _, err := devToken(t.Context(), m.URL, url.Values{"user": {"alice"}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	token := nodetest.Token(t, m.URL, "alice")
 	key := regexp.MustCompile(`rck-\w+-\w+`).FindString(wantStatus(t, 201, m.URL+"/v1/me/keys", token, `{"name":"desk"}`))
 	for _, args := range [][]string{{"--key", key}, {"--key=" + key}} {
 		if said := agentSays(t, append([]string{"login", m.URL}, args...)...); strings.Contains(said, key) || !strings.Contains(said, "leave the key out") {
@@ -36,7 +33,8 @@ func TestAgentReadsAKeyOnlyFromStandardInput(t *testing.T) {
 
 	stdin := os.Stdin
 	defer func() { _, os.Stdin = os.Stdin.Close(), stdin }()
-	if err = os.WriteFile(home+"/key", []byte(key+"\r\n"), 0o600); err == nil {
+	err := os.WriteFile(home+"/key", []byte(key+"\r\n"), 0o600)
+	if err == nil {
 		os.Stdin, err = os.Open(home + "/key")
 	}
 	if err != nil {

@@ -17,7 +17,6 @@ import (
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest/fromflags"
-	"rollcall/presence"
 )
 
 // available opens a WebSocket, and returns it once its device is shown as Available.
@@ -216,22 +215,6 @@ func (n namedNode) firstLine(args []string) string {
 	line, _ := bufio.NewReader(out).ReadString('\n') // an error leaves the line empty
 	_, _ = c.Process.Kill(), c.Wait()                // watch does not end by itself
 	return line
-}
-
-func TestDemoUsersAreNamedInAnyCaseAndWithTheirTenant(t *testing.T) {
-	want := resolve("dave")
-	u, err := presence.ParseTarget(want.id, presence.TenantID{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, form := range []string{"DAVE", u.Tenant.String() + "/dave"} {
-		if p, _ := demo(form); resolve(form) != want || p.Login != "dave" {
-			t.Errorf("%s is %v, and signs in as %q", form, resolve(form), p.Login)
-		}
-	}
-	if form := u.Tenant.String() + "/alice"; resolve(form).id != form {
-		t.Errorf("%s is a user of another tenant: %v", form, resolve(form))
-	}
 }
 
 func TestResetDataLogsWhereTheStoreIs(t *testing.T) {

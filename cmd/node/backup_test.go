@@ -18,9 +18,7 @@ import (
 
 	"filippo.io/age"
 
-	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/backupcmd"
-	"rollcall/cmd/node/internal/backupfile"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/admin"
 	"rollcall/internal/testkit"
@@ -29,21 +27,21 @@ import (
 )
 
 // backedUp runs the backup command, which must succeed, and returns its messages.
-func backedUp(t *testing.T, b Backup) string {
+func backedUp(t *testing.T, b backupcmd.Backup) string {
 	t.Helper()
 	var said bytes.Buffer
-	if err := b.run(t.Context(), io.Discard, &said); err != nil {
+	if err := b.Run(t.Context(), io.Discard, &said); err != nil {
 		t.Fatalf("%v\n%s", err, &said)
 	}
 	return said.String()
 }
 
 // findings runs the check command, which must return the error want, and returns its findings.
-func findings(t *testing.T, c Check, want error) (f Findings) {
+func findings(t *testing.T, c backupcmd.Check, want error) (f backupcmd.Findings) {
 	t.Helper()
 	c.JSON = true
 	var out, said bytes.Buffer
-	if err := c.run(t.Context(), &out, &said); !errors.Is(err, want) {
+	if err := c.Run(t.Context(), &out, &said); !errors.Is(err, want) {
 		t.Fatalf("%v\n%s%s", err, &out, &said)
 	}
 	if err := json.Unmarshal(out.Bytes(), &f); err != nil {
@@ -56,23 +54,21 @@ func TestBackupCheckRestore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	m := fromflags.Start(t, "--data="+filepath.Join(dir, "store"))
-	if _, err := run(t, &Publish{Access: Access{Server: []string{m.URL}, User: "alice"}, Availability: "Busy"}); err != nil {
-		t.Fatal(err)
-	}
+	tool(t, "publish", "--server", m.URL, "--user", "alice", "--availability", "Busy")
 	live, cold := filepath.Join(dir, "live"), filepath.Join(dir, "cold")
-	if said := backedUp(t, Backup{Admin: []string{m.Admin}, Output: live}); !strings.Contains(said, "1 users, 0 policies") {
+	if said := backedUp(t, backupcmd.Backup{Admin: []string{m.Admin}, Output: live}); !strings.Contains(said, "1 users, 0 policies") {
 		t.Errorf("it said %q", said)
 	}
-	if err := (&Backup{Admin: []string{m.Admin}, Output: live}).run(t.Context(), io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "name another") {
+	if err := (&backupcmd.Backup{Admin: []string{m.Admin}, Output: live}).Run(t.Context(), io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "name another") {
 		t.Errorf("over a file that is there: %v", err)
 	}
-	f := findings(t, Check{Admin: []string{m.Admin}}, nil)
+	f := findings(t, backupcmd.Check{Admin: []string{m.Admin}}, nil)
 	if len(f.Stores) != 1 || f.Stores[0].Report.Users != 1 || f.Compare == nil || f.Compare.Alone != 4096 || f.Wrong {
 		t.Errorf("findings %+v", f)
 	}
 	m.Stop(t)
-	backedUp(t, Backup{Data: filepath.Join(dir, "store"), Output: cold})
-	f = findings(t, Check{Data: filepath.Join(dir, "store")}, nil)
+	backedUp(t, backupcmd.Backup{Data: filepath.Join(dir, "store"), Output: cold})
+	f = findings(t, backupcmd.Check{Data: filepath.Join(dir, "store")}, nil)
 	if len(f.Stores) != 1 || f.Stores[0].Report.Users != 1 || f.Wrong {
 		t.Errorf("findings %+v", f)
 	}
@@ -81,15 +77,15 @@ func TestBackupCheckRestore(t *testing.T) {
 
 	restored := filepath.Join(dir, "restored")
 	var said bytes.Buffer
-	if err := (&Restore{Data: restored, Files: []string{live, cold}}).run(t.Context(), io.Discard, &said); err != nil {
+	if err := (&backupcmd.Restore{Data: restored, Files: []string{live, cold}}).Run(t.Context(), io.Discard, &said); err != nil {
 		t.Fatalf("%v\n%s", err, &said)
 	}
 	if !strings.Contains(said.String(), restored+": 1 users, 0 policies, verified") {
 		t.Errorf("it said %q", &said)
 	}
 	m = fromflags.Start(t, "--data="+restored)
-	w := watching(t, &Watch{Access: Access{Server: []string{m.URL}, User: "bob"}, Users: []string{"alice"}})
-	w.until("alice Busy/Busy")
+	watched, _ := watching(t, "--server", m.URL, "--user", "bob", "alice")
+	awaitText(t, watched.String, "alice Busy/Busy")
 }
 
 func TestBackupOfACluster(t *testing.T) {
@@ -100,15 +96,15 @@ func TestBackupOfACluster(t *testing.T) {
 	views := settled(t, one, two)
 	published(t, one, two, nodetest.Token(t, one.URL, "alice"))
 	name := filepath.Join(dir, "backup")
-	err := (&Backup{Admin: []string{one.Admin, one.Admin}, Output: name}).run(t.Context(), io.Discard, io.Discard)
+	err := (&backupcmd.Backup{Admin: []string{one.Admin, one.Admin}, Output: name}).Run(t.Context(), io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "are the same node") {
 		t.Errorf("one node twice: %v", err)
 	}
-	said := backedUp(t, Backup{Admin: []string{one.Admin, two.Admin}, All: true, Output: name})
+	said := backedUp(t, backupcmd.Backup{Admin: []string{one.Admin, two.Admin}, All: true, Output: name})
 	if !strings.Contains(said, views[0].Self+": 1 users") || !strings.Contains(said, views[1].Self+": ") {
 		t.Errorf("it said %q", said)
 	}
-	f := findings(t, Check{Admin: []string{one.Admin, two.Admin}}, nil)
+	f := findings(t, backupcmd.Check{Admin: []string{one.Admin, two.Admin}}, nil)
 	if len(f.Stores) != 2 || f.Compare.Compared != 4096 || f.Compare.Partly != 0 || f.Wrong {
 		t.Errorf("findings %+v, %+v", f.Stores, f.Compare)
 	}
@@ -200,18 +196,18 @@ func TestBackupAndRestoreCountPeopleAndKeys(t *testing.T) {
 	operator("POST", "directory/import", "Name,Email,Team\nAda,ada@example.com,Sales\nBo,bo@example.com,Sales\n")
 	operator("POST", "keys?name=one&scope=read", "")
 	operator("POST", "keys?name=two&scope=read", "")
-	if said := backedUp(t, Backup{Admin: []string{m.Admin}, Output: early}); !strings.Contains(said, "policies, 2 people in the directory, 2 API keys, ") {
+	if said := backedUp(t, backupcmd.Backup{Admin: []string{m.Admin}, Output: early}); !strings.Contains(said, "policies, 2 people in the directory, 2 API keys, ") {
 		t.Errorf("of a running node it said %q", said)
 	}
 	operator("DELETE", "directory/people?user=bo@example.com", "")
 	operator("DELETE", "keys?key=two", "")
 	m.Stop(t)
 	const left = "policies, 1 person in the directory, 1 API key, "
-	if said := backedUp(t, Backup{Data: store, Output: late}); !strings.Contains(said, left) {
+	if said := backedUp(t, backupcmd.Backup{Data: store, Output: late}); !strings.Contains(said, left) {
 		t.Errorf("of a data directory it said %q", said)
 	}
 	var out, said bytes.Buffer
-	err := (&Restore{Data: filepath.Join(dir, "restored"), Files: []string{late, early}, JSON: true}).run(t.Context(), &out, &said)
+	err := (&backupcmd.Restore{Data: filepath.Join(dir, "restored"), Files: []string{late, early}, JSON: true}).Run(t.Context(), &out, &said)
 	if err != nil || !strings.Contains(said.String(), left) || !strings.Contains(out.String(), `"people":1,"keys":1`) {
 		t.Errorf("the restore: %v\n%s%s", err, &said, &out)
 	}
@@ -240,7 +236,7 @@ func TestScheduledBackupsThroughOneNodeWhileOthersDie(t *testing.T) {
 	published(t, one, two, nodetest.Token(t, one.URL, "alice"))
 	key, _ := age.GenerateX25519Identity()
 	identity, backups := saveIn(t, dir, "key", "\ufeff# a comment\r\n"+key.String()+" \r\n"), filepath.Join(dir, "backups")
-	scheduled := Backup{Admin: []string{one.Admin}, Dir: backups, Keep: 1, Recipient: []string{key.Recipient().String()}}
+	scheduled := backupcmd.Backup{Admin: []string{one.Admin}, Dir: backups, Keep: 1, Recipient: []string{key.Recipient().String()}}
 	none := one.lastBackup(t)
 	if said := backedUp(t, scheduled); strings.Count(said, ": 1 users") != 2 || !strings.Contains(said, "the backup is complete\n") {
 		t.Errorf("it said %q", said)
@@ -287,7 +283,7 @@ func TestBackupNamesAMemberOfAnOlderRelease(t *testing.T) {
 		_, _ = io.WriteString(w, `{"self":"n1","members":[{"id":"n2","state":"alive","roles":["presence"]}]}`)
 	}))
 	defer first.Close()
-	err := (&Backup{Admin: []string{first.URL}, All: true, Output: "-"}).run(t.Context(), io.Discard, io.Discard)
+	err := (&backupcmd.Backup{Admin: []string{first.URL}, All: true, Output: "-"}).Run(t.Context(), io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "older_member: n2") {
 		t.Errorf("got %v", err)
 	}
@@ -301,7 +297,7 @@ func TestRestoreReadsPipesAndGzip(t *testing.T) {
 	o.has(o.answer("POST", "/v1/publish", o.User(t, "alice"), `{"source":"note","note":"back at 3"}`), "^200")
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
-	if err := errors.Join((&Backup{Admin: []string{o.Admin}, Output: "-"}).run(t.Context(), packer, io.Discard), packer.Close()); err != nil {
+	if err := errors.Join((&backupcmd.Backup{Admin: []string{o.Admin}, Output: "-"}).Run(t.Context(), packer, io.Discard), packer.Close()); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
@@ -343,7 +339,7 @@ func TestGoingBackInTimeCanKeepErasuresAndRevocations(t *testing.T) {
 	o.has(o.answer("POST", "/v1/me/calendar-links", o.User(t, "alice"), `{"url":"https://calendar.example.com/secret.ics"}`), "^20")
 	operator(o, "POST", "directory/import", "Name,Email,Active\nAda secret,ada@example.com,yes\nBo,bo@example.com,yes\nCy,cy@example.com,yes\n")
 	kept, revoked := o.newKey("kept --scope read"), o.newKey("revoked --scope read")
-	backedUp(t, Backup{Admin: []string{o.Admin}, Output: monday})
+	backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: monday})
 
 	note("bob", "as on Tuesday")
 	operator(o, "POST", "erase?user=alice", "")
@@ -351,26 +347,26 @@ func TestGoingBackInTimeCanKeepErasuresAndRevocations(t *testing.T) {
 	operator(o, "PUT", "revocations?user=carol", "")
 	operator(o, "DELETE", "keys?key=revoked", "")
 	operator(o, "POST", "directory/import?removeMissing=1", "Name,Email,Active\nBo,bo@example.com,no\n") // Cy leaves
-	backedUp(t, Backup{Admin: []string{o.Admin}, Output: tuesday})
+	backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: tuesday})
 
-	restore := func(r Restore) string {
+	restore := func(r backupcmd.Restore) string {
 		var said bytes.Buffer
-		err := r.run(t.Context(), io.Discard, &said)
+		err := r.Run(t.Context(), io.Discard, &said)
 		return fmt.Sprint(said.String(), err)
 	}
-	o.has(restore(Restore{Data: dir + "/plain", Files: []string{monday}}), "! .*erased, revoked or deactivated after .* is back.*--reapply")
-	o.has(restore(Restore{Data: dir + "/swapped", Files: []string{tuesday}, Reapply: []string{monday}}), "not later than the backup")
-	o.has(restore(Restore{Data: data, Files: []string{monday}, Replace: true}), "another process")
+	o.has(restore(backupcmd.Restore{Data: dir + "/plain", Files: []string{monday}}), "! .*erased, revoked or deactivated after .* is back.*--reapply")
+	o.has(restore(backupcmd.Restore{Data: dir + "/swapped", Files: []string{tuesday}, Reapply: []string{monday}}), "not later than the backup")
+	o.has(restore(backupcmd.Restore{Data: data, Files: []string{monday}, Replace: true}), "another process")
 	const applied = "applied again: 2 erasures, 1 revocation, 2 revoked API keys, 2 deactivations\n.*: 0 withdrawn consents, 0 blocks, 1 removed calendar link\n" +
 		"! Whatever .* is still undone.*\n<nil>"
-	o.has(restore(Restore{Data: dir + "/amended", Files: []string{monday}, Reapply: []string{tuesday}}), applied)
+	o.has(restore(backupcmd.Restore{Data: dir + "/amended", Files: []string{monday}, Reapply: []string{tuesday}}), applied)
 	if err := o.Close(); err != nil {
 		t.Fatal(err)
 	}
-	o.has(restore(Restore{Data: data, Files: []string{monday}}), "not empty")
-	o.has(restore(Restore{Data: data, Files: []string{monday}, Reapply: []string{data}, Replace: true}), `data\.before-\w+\n`+applied)
+	o.has(restore(backupcmd.Restore{Data: data, Files: []string{monday}}), "not empty")
+	o.has(restore(backupcmd.Restore{Data: data, Files: []string{monday}, Reapply: []string{data}, Replace: true}), `data\.before-\w+\n`+applied)
 	previous, _ := filepath.Glob(data + ".before-*")
-	findings(t, Check{Data: previous[0]}, nil)
+	findings(t, backupcmd.Check{Data: previous[0]}, nil)
 
 	o = operate(t, data, nil)
 	o.has(o.readAlice(kept), "^200")
@@ -396,19 +392,19 @@ func TestGoingBackInTimeCanKeepPeoplesChoices(t *testing.T) {
 		removed, time.Now().Format(time.RFC3339), time.Now().Add(time.Hour).Format(time.RFC3339)))
 	does("POST", "/v1/publish", busyCall)
 	o.has(o.readAlice(o.App(t)), "InACall")
-	backedUp(t, Backup{Admin: []string{o.Admin}, Output: dir + "/monday"})
+	backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: dir + "/monday"})
 
 	does("DELETE", "/v1/me/calendar-links/"+removed, "")
 	does("DELETE", "/v1/me/calendar-links/"+again, "")
-	backedUp(t, Backup{Admin: []string{o.Admin}, Output: dir + "/tuesday"})
+	backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: dir + "/tuesday"})
 	o.addLink("alice", "https://again.example/a.ics")
 	does("PUT", "/v1/me/settings", `{"agreed":false}`)
 	does("PUT", "/v1/me/blocks/8:bob", "")
 	o.must(o.Close())
 
 	var said bytes.Buffer
-	r := Restore{Data: dir + "/data", Replace: true, Files: []string{dir + "/monday"}, Reapply: []string{dir + "/tuesday", dir + "/data"}}
-	o.must(r.run(t.Context(), io.Discard, &said))
+	r := backupcmd.Restore{Data: dir + "/data", Replace: true, Files: []string{dir + "/monday"}, Reapply: []string{dir + "/tuesday", dir + "/data"}}
+	o.must(r.Run(t.Context(), io.Discard, &said))
 	o.has(said.String(), "choices applied again: 1 withdrawn consent, 1 block, 1 removed calendar link\n")
 	o = operate(t, r.Data, nil)
 	o.has(o.readAlice(o.App(t)), "PresenceUnknown")
@@ -428,54 +424,15 @@ func TestRestoreOfDivergedPartsKeepsADeactivationBesideALaterTitle(t *testing.T)
 	one.has(created, "^201")
 	path := regexp.MustCompile(`/scim/v2/Users/[^"]+`).FindString(created)
 	two, _ := one.restored()
-	backedUp(t, Backup{Admin: []string{one.Admin}, Output: dir + "/before"})
+	backedUp(t, backupcmd.Backup{Admin: []string{one.Admin}, Output: dir + "/before"})
 	one.has(one.answer("PATCH", path, key, `{"Operations":[{"op":"replace","path":"active","value":false}]}`), "^20")
 	two.has(two.answer("PATCH", path, key, `{"Operations":[{"op":"replace","path":"title","value":"Countess"}]}`), "^20")
 	parts := []string{dir + "/one", dir + "/two"}
-	backedUp(t, Backup{Admin: []string{one.Admin}, Output: parts[0]})
-	backedUp(t, Backup{Admin: []string{two.Admin}, Output: parts[1]})
-	for _, r := range []Restore{{Data: dir + "/merged", Files: parts}, {Data: dir + "/amended", Files: []string{dir + "/before"}, Reapply: parts}} {
-		one.must(r.run(t.Context(), io.Discard, io.Discard))
+	backedUp(t, backupcmd.Backup{Admin: []string{one.Admin}, Output: parts[0]})
+	backedUp(t, backupcmd.Backup{Admin: []string{two.Admin}, Output: parts[1]})
+	for _, r := range []backupcmd.Restore{{Data: dir + "/merged", Files: parts}, {Data: dir + "/amended", Files: []string{dir + "/before"}, Reapply: parts}} {
+		one.must(r.Run(t.Context(), io.Discard, io.Discard))
 		one.has(operate(t, r.Data, nil).admin("GET", "directory/people?user=ada@example.com", ""), `"title":"Countess".*"active":false`)
-	}
-}
-
-// The directory of a node that died early lacks the later revocation, and the time in the warning must show that.
-func TestReapplyReportsHowRecentItsDataIs(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	died, ran, monday := filepath.Join(dir, "died"), filepath.Join(dir, "ran"), filepath.Join(dir, "monday")
-	revokeAndStop := func(o operated, user string) (before, after time.Time) {
-		before = time.Now().Truncate(time.Millisecond)
-		status, answer := request(t, "PUT", o.Admin+"/admin/v1/revocations?user="+user, "", "")
-		o.has(fmt.Sprint(status, answer, o.Close()), "(?s)^200.*<nil>$")
-		return before, time.Now()
-	}
-	o := operate(t, died, nil)
-	backedUp(t, Backup{Admin: []string{o.Admin}, Output: monday})
-	whole, err := os.ReadFile(monday)
-	var verified bytes.Buffer
-	twice := &backupfile.Inputs{Stdin: bytes.NewReader(bytes.Repeat(whole, 2))}
-	defer twice.Close()
-	err = errors.Join(err, backupcmd.Verify(t.Context(), twice, []string{"-"}, "", &verified))
-	o.has(fmt.Sprint(verified.String(), err), `intact: 1 node\b.*\nthe backup is complete\n<nil>`)
-	beforeBob, afterBob := revokeAndStop(o, "bob")
-	beforeCarol, afterCarol := revokeAndStop(operate(t, ran, nil), "carol")
-	for _, tt := range []struct {
-		newer    []string
-		from, to time.Time
-	}{{[]string{died}, beforeBob, afterBob}, {[]string{ran, died}, beforeCarol, afterCarol}} {
-		var said bytes.Buffer
-		r := backupcmd.Restore{Data: t.TempDir(), Files: []string{monday}, Reapply: tt.newer}
-		result, err := r.Run(t.Context(), nil, display.NewProgress(&said))
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := result.Reapplied
-		if got.Revocations != len(tt.newer) || got.Until.Before(tt.from) || got.Until.After(tt.to) {
-			t.Errorf("%v gives %+v, want a time from %s to %s", tt.newer, got, tt.from, tt.to)
-		}
-		o.has(said.String(), "(?s)died: its last change .* is from 2.*after "+regexp.QuoteMeta(display.Time(got.Until))+" is still undone")
 	}
 }
 
@@ -487,14 +444,14 @@ func TestGoingBackInTimeKeepsLaterOptInAndALeaverWhoWasRenamed(t *testing.T) {
 	key, ids := o.newKey("provider --scope scim"), []string{gatewaytest.MRI(t, "bob"), gatewaytest.MRI(t, "carol")}
 	externalID := func(mri string) string { return `"` + mri[strings.LastIndex(mri, ":")+1:] + `"` }
 	path := regexp.MustCompile(`/scim/v2/Users/[^"]+`).FindString(o.answer("POST", "/scim/v2/Users", key, `{"userName":"b","externalId":`+externalID(ids[0])+`}`))
-	backedUp(t, Backup{Admin: []string{o.Admin}, Output: dir + "/monday"})
+	backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: dir + "/monday"})
 	o.has(o.answer("PATCH", path, key, `{"Operations":[{"op":"replace","path":"externalId","value":`+externalID(ids[1])+`}]}`), "^20")
 	o.has(o.answer("DELETE", path, key, ""), "^204")
 	o.has(o.admin("PATCH", "policy?set=optIn", ""), "^200")
 	o.must(o.Close())
 
-	r := Restore{Data: dir + "/data", Replace: true, Files: []string{dir + "/monday"}, Reapply: []string{dir + "/data"}}
-	o.must(r.run(t.Context(), io.Discard, io.Discard))
+	r := backupcmd.Restore{Data: dir + "/data", Replace: true, Files: []string{dir + "/monday"}, Reapply: []string{dir + "/data"}}
+	o.must(r.Run(t.Context(), io.Discard, io.Discard))
 	o = operate(t, r.Data, nil)
 	o.has(o.admin("GET", "policy", ""), `"optIn":true`)
 	o.has(o.answer("GET", "/v1/me", o.User(t, "bob"), ""), "^401")
@@ -507,7 +464,7 @@ func TestRetentionKeepsWhatTheNewBackupMayLack(t *testing.T) {
 	dir, old, anew := t.TempDir(), operate(t, "", nil), operate(t, "", nil)
 	backUp := func(o operated, keep int) string {
 		var said strings.Builder
-		o.must((&Backup{Admin: []string{o.Admin}, Dir: dir, Keep: keep}).run(t.Context(), io.Discard, &said))
+		o.must((&backupcmd.Backup{Admin: []string{o.Admin}, Dir: dir, Keep: keep}).Run(t.Context(), io.Discard, &said))
 		files, _ := filepath.Glob(dir + "/*.backup")
 		return fmt.Sprintf("%s%d", &said, len(files))
 	}

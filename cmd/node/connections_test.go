@@ -16,11 +16,12 @@ import (
 
 	"github.com/coder/websocket"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/gateway/graph"
+	"rollcall/internal/admin"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest"
 	"rollcall/persistence"
@@ -33,7 +34,7 @@ type operated struct {
 	ctx context.Context
 }
 
-func operate(t *testing.T, dir string, c *gateway.ClusterConfig) operated {
+func operate(t *testing.T, dir string, c *product.ClusterConfig) operated {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
@@ -194,7 +195,7 @@ func listsAndCloses(one, edge operated) {
 	_, refusal := request(t, "DELETE", one.Admin+"/admin/v1/connections?user=bob&devise=desk", "", "")
 	one.has(refusal, "devise.*no such parameter")
 
-	var r gateway.ConnectionsReport
+	var r admin.ConnectionsReport
 	if err := json.Unmarshal([]byte(one.says("connections --device laptop --json", `"total":1`)), &r); err != nil {
 		t.Fatal(err)
 	}

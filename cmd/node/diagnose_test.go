@@ -23,7 +23,8 @@ import (
 	"github.com/coder/websocket"
 
 	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/gateway"
+	"rollcall/cmd/node/internal/clustercmd"
+	"rollcall/internal/admin"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
@@ -67,7 +68,7 @@ func TestTopAndDiagnose(t *testing.T) {
 
 	var files map[string]string
 	testkit.Await(t, func() error { // on a busy machine a node may be late
-		files = diagnosed(t, Diagnose{Admin: []string{one.Admin, two.Admin}, CPU: time.Second, User: plantedTenant + "/planted-ann"})
+		files = diagnosed(t, clustercmd.Diagnose{Admin: []string{one.Admin, two.Admin}, CPU: time.Second, User: plantedTenant + "/planted-ann"})
 		if files["explanation.json"] == "" || strings.Contains(files["summary.txt"]+files["top.txt"], "without node") {
 			return errors.New("incomplete: " + files["summary.txt"])
 		}
@@ -89,7 +90,7 @@ func TestTopAndDiagnose(t *testing.T) {
 
 	two.Kill()
 	awaitText(t, one.Log.String, "a member is gone")
-	files = diagnosed(t, Diagnose{Admin: []string{issuer, one.Admin}}) // the first URL is not a node
+	files = diagnosed(t, clustercmd.Diagnose{Admin: []string{issuer, one.Admin}}) // the first URL is not a node
 	wantParts(t, files["summary.txt"], "n1", "n2")
 	wantParts(t, files["n1/log.jsonl"], "a member is gone")
 	wantParts(t, files["top.txt"], "on 1 of 2 nodes")
@@ -158,8 +159,13 @@ func watchAnn(t *testing.T, m *member, token string) {
 // checkTop checks the output of the top command, allowing for repeated requests and batches.
 func checkTop(t *testing.T, m *member) {
 	t.Helper()
-	top := Top{Client: adminapi.Client{Admin: m.Admin}, Minutes: 15}
-	render := func() string { return fmt.Sprint(top.render(t.Context())) }
+	top := clustercmd.Top{Client: adminapi.Client{Admin: m.Admin}, Minutes: 15}
+	run := func() (string, error) {
+		var out strings.Builder
+		err := top.Run(t.Context(), &out)
+		return out.String(), err
+	}
+	render := func() string { return fmt.Sprint(run()) }
 	for _, row := range []string{ // publishes, deliveries, refusals, bytes, fanout, watchers
 		`([3-9]|\d\d+) 0 N N N 1 \S+ planted-ann`, `1 N N N 0 0 \S+ planted-ben`, `([4-9]|\d\d+) N N N N 1 ` + plantedTenant,
 		`([3-9]|\d\d+) N N N 0 1 \S+/planted-app`, `N N \d+ N 0 0 \S+/planted-bot`, `([3-9]|\d\d+) 0 N N 0 0 ` + plantedAddress,
@@ -168,8 +174,8 @@ func checkTop(t *testing.T, m *member) {
 	}
 	top.Kind, top.By, top.Limit, top.JSON = "users", "Publishes", 1, true
 	testkit.Await(t, func() error {
-		var r gateway.TopReport
-		text, err := top.render(t.Context())
+		var r admin.TopReport
+		text, err := run()
 		err = errors.Join(err, json.Unmarshal([]byte(text), &r))
 		if rows := r.Tables["users"].Rows; len(r.Tables) != 1 || len(rows) != 1 || rows[0].Counts["watchers"] != 1 {
 			return errors.New(fmt.Sprint(text, err))
@@ -181,7 +187,7 @@ func checkTop(t *testing.T, m *member) {
 }
 
 // diagnosed runs diagnose, checks that no planted value is in the archive, and returns its files by node and file name.
-func diagnosed(t *testing.T, d Diagnose) map[string]string {
+func diagnosed(t *testing.T, d clustercmd.Diagnose) map[string]string {
 	t.Helper()
 	d.Output = path.Join(t.TempDir(), "report")
 	if err := d.Run(t.Context()); err != nil {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"rollcall/internal/ldapsync/ldaptest"
+	"rollcall/internal/directory/source/ldapsync/ldaptest"
 )
 
 func TestDirectorySyncReadsTheNodesServer(t *testing.T) {

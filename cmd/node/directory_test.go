@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/directorycmd"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/directory"
@@ -79,11 +80,11 @@ func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
 
 func TestStoppedImportStillDeactivates(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
-	run := func(c DirectoryImport, text string, want ...string) {
+	run := func(c directorycmd.DirectoryImport, text string, want ...string) {
 		t.Helper()
 		var out strings.Builder
-		c.File, c.Groups, c.Inquiry = saveCSV(t, text), "auto", Inquiry{Client: adminapi.Client{Admin: n.Admin}, out: &out}
-		err := c.Run(t.Context())
+		c.File, c.Groups, c.Inquiry = saveCSV(t, text), "auto", adminapi.Inquiry{Client: adminapi.Client{Admin: n.Admin}}
+		err := c.Run(t.Context(), &out)
 		for _, part := range want {
 			if said := fmt.Sprintln(&out, err); !strings.Contains(said, part) {
 				t.Errorf("want %q in\n%s", part, said)
@@ -104,29 +105,29 @@ func TestStoppedImportStillDeactivates(t *testing.T) {
 			t.Errorf("got %+v and the phone %q, want %d inactive people and %q", s.Counts(), p.Phone, inactive, phone)
 		}
 	}
-	run(DirectoryImport{}, staff("1", -1), "9 added")
-	run(DirectoryImport{DryRun: true}, staff("", 1), "will stop, because the file would remove the phone of 8 of 9 people")
-	run(DirectoryImport{DryRun: true}, staff("1", 1)+"X,x,none,,\n", "nothing was imported", "would be deactivated: P1.")
+	run(directorycmd.DirectoryImport{}, staff("1", -1), "9 added")
+	run(directorycmd.DirectoryImport{DryRun: true}, staff("", 1), "will stop, because the file would remove the phone of 8 of 9 people")
+	run(directorycmd.DirectoryImport{DryRun: true}, staff("1", 1)+"X,x,none,,\n", "nothing was imported", "would be deactivated: P1.")
 	expect(0, "1")
-	run(DirectoryImport{}, staff("", 1), "only deactivations were imported", "--confirm-removals", "nobody else: P1.")
-	run(DirectoryImport{}, staff("2", 2)+"X,x,none,,\n", "row 11", "nobody else: P2.")
-	run(DirectoryImport{}, staff("2", 3)+"X,p0,x@example.com,,\n", `column "Login"`, "nobody else: P3.")
+	run(directorycmd.DirectoryImport{}, staff("", 1), "only deactivations were imported", "--confirm-removals", "nobody else: P1.")
+	run(directorycmd.DirectoryImport{}, staff("2", 2)+"X,x,none,,\n", "row 11", "nobody else: P2.")
+	run(directorycmd.DirectoryImport{}, staff("2", 3)+"X,p0,x@example.com,,\n", `column "Login"`, "nobody else: P3.")
 	expect(3, "1")
-	run(DirectoryImport{ConfirmRemovals: true}, staff("", 1), "Reactivated")
+	run(directorycmd.DirectoryImport{ConfirmRemovals: true}, staff("", 1), "Reactivated")
 	expect(1, "")
-	run(DirectoryImport{DryRun: true, Encoding: new("cp1251")}, "Name,Login,Email\n\xdf\xed,p0,new@example.com\n", "Ян", "personal keys end")
+	run(directorycmd.DirectoryImport{DryRun: true, Encoding: new("cp1251")}, "Name,Login,Email\n\xdf\xed,p0,new@example.com\n", "Ян", "personal keys end")
 }
 
 func TestImportThatIsNotAnsweredHasAnUnknownOutcome(t *testing.T) {
 	dying := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer dying.Close()
-	c := DirectoryImport{File: saveCSV(t, "Email\nada@example.com\n")}
+	c := directorycmd.DirectoryImport{File: saveCSV(t, "Email\nada@example.com\n")}
 	c.Admin = dying.URL
-	if said := fmt.Sprint(c.Run(t.Context())); !strings.Contains(said, "outcome is unknown") || !strings.Contains(said, "--dry-run") {
+	if said := fmt.Sprint(c.Run(t.Context(), io.Discard)); !strings.Contains(said, "outcome is unknown") || !strings.Contains(said, "--dry-run") {
 		t.Errorf("after the request was sent: %s", said)
 	}
 	dying.Close()
-	if said := fmt.Sprint(c.Run(t.Context())); !strings.Contains(said, "no node answers") {
+	if said := fmt.Sprint(c.Run(t.Context(), io.Discard)); !strings.Contains(said, "no node answers") {
 		t.Errorf("without a connection: %s", said)
 	}
 }
@@ -197,9 +198,9 @@ func BenchmarkImport(b *testing.B) {
 	for b.Loop() {
 		b.StopTimer()
 		n := gatewaytest.Start(b, gatewaytest.Options{})
-		command := DirectoryImport{File: name, Groups: "auto", Inquiry: Inquiry{Client: adminapi.Client{Admin: n.Admin}, out: io.Discard}}
+		command := directorycmd.DirectoryImport{File: name, Groups: "auto", Inquiry: adminapi.Inquiry{Client: adminapi.Client{Admin: n.Admin}}}
 		b.StartTimer()
-		if err := command.Run(b.Context()); err != nil {
+		if err := command.Run(b.Context(), io.Discard); err != nil {
 			b.Fatal(err)
 		}
 		if got := n.Front.Directory.Of(devissuer.HomeTenant).Counts().People; got != *importedPeople {

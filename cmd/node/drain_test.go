@@ -19,6 +19,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/clustercmd"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest"
 	"rollcall/persistence"
@@ -29,10 +30,8 @@ import (
 // connected returns a connected client of a demo user.
 func connected(t *testing.T, login, server string) *client.Client {
 	t.Helper()
-	cfg, err := (&Access{Server: []string{server}, User: login}).config()
-	if err != nil {
-		t.Fatal(err)
-	}
+	token := nodetest.Token(t, server, login)
+	cfg := client.Config{Servers: []string{server}, Token: client.StaticToken(token)}
 	c, err := client.Dial(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +119,7 @@ func TestDrainedProcessLosesNothing(t *testing.T) {
 	watch := observe(t, bob)
 	began := time.Now()
 	var out bytes.Buffer
-	if err := (&Drain{Client: adminapi.Client{Admin: a.Admin}}).run(t.Context(), &out); err != nil {
+	if err := (&clustercmd.Drain{Client: adminapi.Client{Admin: a.Admin}}).Run(t.Context(), &out); err != nil {
 		t.Errorf("drain: %v\n%s", err, a.Log)
 	}
 	if !strings.Contains(out.String(), "drained after ") || !strings.Contains(out.String(), "1 clients moved; left: 0 shards, 0 clients\n") {
@@ -157,7 +156,7 @@ func TestDrainReturnsWhenTheNodeHasEnded(t *testing.T) {
 	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=30s")
 	b := joined(t, dir, "b", "--join="+a.Gossip)
 	settled(t, a, b, joined(t, dir, "c", "--join="+a.Gossip))
-	if err := (&Drain{Client: adminapi.Client{Admin: a.Admin}}).Run(t.Context()); err != nil {
+	if err := (&clustercmd.Drain{Client: adminapi.Client{Admin: a.Admin}}).Run(t.Context(), io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	store, err := persistence.OpenExisting(persistence.Config{Dir: filepath.Join(dir, "a"), Ballast: -1})
@@ -208,7 +207,7 @@ func TestDrainFailsOnTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer // drain at once: in a second b is declared dead, and a would have no peer to wait for
-	err := (&Drain{Client: adminapi.Client{Admin: a.Admin}}).run(t.Context(), &out)
+	err := (&clustercmd.Drain{Client: adminapi.Client{Admin: a.Admin}}).Run(t.Context(), &out)
 	if err == nil || !strings.Contains(out.String(), "not drained after ") || !strings.Contains(err.Error(), "the drain has run out of time: ") {
 		t.Errorf("drain: %v\n%s", err, &out)
 	}
@@ -244,7 +243,7 @@ func TestDrainReportsRemainingShardsAndClients(t *testing.T) {
 			}))
 			defer s.Close()
 			var out bytes.Buffer
-			err := (&Drain{Client: adminapi.Client{Admin: s.URL}}).run(t.Context(), &out)
+			err := (&clustercmd.Drain{Client: adminapi.Client{Admin: s.URL}}).Run(t.Context(), &out)
 			if out.String() != tt.prints {
 				t.Errorf("printed %q, want %q", &out, tt.prints)
 			}
@@ -254,7 +253,7 @@ func TestDrainReportsRemainingShardsAndClients(t *testing.T) {
 		})
 	}
 	for _, admin := range []string{"http://127.0.0.1:1", "::", ""} {
-		if err := (&Drain{Client: adminapi.Client{Admin: admin}}).run(t.Context(), io.Discard); err == nil {
+		if err := (&clustercmd.Drain{Client: adminapi.Client{Admin: admin}}).Run(t.Context(), io.Discard); err == nil {
 			t.Errorf("a drain of %q went well", admin)
 		}
 	}

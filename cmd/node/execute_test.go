@@ -5,12 +5,13 @@ import (
 	"io"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 
 	"github.com/alecthomas/kong"
 
 	"rollcall/cmd/internal/flagtypes"
+	"rollcall/internal/testkit/nodetest"
 )
 
 // parseCommand parses a command line into c. It tells kong only of the command that args[0] names, because a parser of
@@ -23,30 +24,17 @@ func parseCommand(c *commands, args ...string) (*kong.Context, error) {
 // execute runs a command line in this process, which saves the 50 ms of CPU time that the program takes to start. out
 // gets only what the command prints to a writer that can be replaced. For anything else, run the program: see node.
 func execute(ctx context.Context, out io.Writer, args ...string) error {
+	return executeWithInput(ctx, "", out, args...)
+}
+
+func executeWithInput(ctx context.Context, input string, out io.Writer, args ...string) error {
 	var c commands
 	k, err := parseCommand(&c, args...)
 	if err != nil {
 		return err
 	}
-	switch command := k.Selected().Target.Addr().Interface().(type) {
-	case *Explain:
-		return command.run(ctx, out, time.Now())
-	case interface {
-		run(ctx context.Context, out io.Writer) error
-	}:
-		return command.run(ctx, out)
-	case interface {
-		run(ctx context.Context, stdout, stderr io.Writer) error
-	}:
-		return command.run(ctx, out, out)
-	}
-	c.Connections.out, c.Disconnect.Filter.out, c.Delivery.out, c.Devices.out, c.Revoke.out = out, out, out, out, out
-	c.Keys.Create.out, c.Keys.List.out, c.Keys.Revoke.out = out, out, out
-	d := &c.Directory
-	d.On.out, d.Off.out, d.Status.out, d.Import.out, d.Export.out, d.Show.out, d.Remove.out, d.Sync.out = out, out, out, out, out, out, out, out
 	k.Stdout, k.Stderr = out, out
-	k.BindTo(ctx, (*context.Context)(nil))
-	return k.Run()
+	return run(ctx, k, strings.NewReader(input), out, out)
 }
 
 // tool runs a command with execute, and returns its output. The command must succeed.
@@ -57,4 +45,14 @@ func tool(t *testing.T, args ...string) string {
 		t.Fatalf("%s: %v\n%s", args, err, &out)
 	}
 	return out.String()
+}
+
+// watching runs the watch command until stop is called or the test ends, and returns its output.
+func watching(t *testing.T, args ...string) (out *nodetest.Log, stop func() error) {
+	ctx, cancel := context.WithCancel(t.Context())
+	out, done := nodetest.NewLog(t), make(chan error, 1)
+	go func() { done <- execute(ctx, out, append([]string{"watch"}, args...)...) }()
+	stop = sync.OnceValue(func() error { cancel(); return <-done })
+	t.Cleanup(func() { _ = stop() })
+	return out, stop
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rollcall/client"
-	"rollcall/internal/health"
+	"rollcall/internal/admin/health"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
 )

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"rollcall/cluster/topology"
-	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/persistence"
 )
@@ -46,13 +46,13 @@ func keyID(secret string) string { return secret[:16] }
 
 // A test that calls clusterOf must not be parallel: gRPC has one logger for a process, which each member's start replaces.
 func clusterOf(t *testing.T) operated {
-	return operate(t, "", &gateway.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
+	return operate(t, "", &product.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"})
 }
 
 // joinGateway adds a node that has only the role gateway to the cluster of o.
 func (o operated) joinGateway() operated {
 	m, _ := o.Membership()
-	return operate(o.t, "", &gateway.ClusterConfig{
+	return operate(o.t, "", &product.ClusterConfig{
 		Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{m.Gossip}, Roles: topology.Gateway,
 	})
 }

@@ -4,16 +4,18 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 
+	"rollcall/internal/base/release"
 	"rollcall/internal/testkit/nodetest"
 )
 
 func TestVersionIsPrinted(t *testing.T) {
 	t.Parallel()
-	if out, err := node(t, "--version").Output(); err != nil || !strings.HasPrefix(string(out), "rollcall ") {
-		t.Errorf("%q, %v", out, err)
+	for _, form := range []string{"version", "--version"} {
+		exits(t, 0, "^rollcall "+regexp.QuoteMeta(release.Last), form)
 	}
 }
 

@@ -12,7 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/gateway"
+	"rollcall/internal/admin"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest"
 	"rollcall/shard"
@@ -78,9 +79,9 @@ func wantStatus(t *testing.T, want int, address, token, body string, header ...s
 }
 
 // view returns the member's cluster report.
-func (m *member) view(t *testing.T) *gateway.ClusterReport {
+func (m *member) view(t *testing.T) *admin.ClusterReport {
 	t.Helper()
-	var r gateway.ClusterReport
+	var r admin.ClusterReport
 	status, body := request(t, http.MethodGet, m.Admin+"/admin/v1/cluster", "", "")
 	if err := json.Unmarshal([]byte(body), &r); status != http.StatusOK || err != nil {
 		t.Fatalf("%d %s: %v\n%s", status, body, err, m.Log)
@@ -90,9 +91,9 @@ func (m *member) view(t *testing.T) *gateway.ClusterReport {
 
 // settled waits until the members are ready, see exactly each other as alive, share one shard table and are moving no
 // shards. It returns their final reports.
-func settled(t *testing.T, members ...*member) []*gateway.ClusterReport {
+func settled(t *testing.T, members ...*member) []*admin.ClusterReport {
 	t.Helper()
-	views := make([]*gateway.ClusterReport, len(members))
+	views := make([]*admin.ClusterReport, len(members))
 	testkit.Await(t, func() error {
 		served := 0
 		for i, m := range members {
@@ -160,16 +161,15 @@ func TestTwoNodesAreOneCluster(t *testing.T) {
 			t.Errorf("member %+v", m)
 		}
 	}
-	w := watching(t, &Watch{Access: Access{Server: []string{two.URL}, User: "bob"}, Users: []string{"alice"}})
-	w.until("alice Offline")
+	watched, stop := watching(t, "--server", two.URL, "--user", "bob", "alice")
+	awaitText(t, watched.String, "alice Offline")
 	published(t, one, two, nodetest.Token(t, one.URL, "alice"))
-	w.until("alice Busy/InACall")
-	w.stop()
-	if err := <-w.done; err != nil {
+	awaitText(t, watched.String, "alice Busy/InACall")
+	if err := stop(); err != nil {
 		t.Error("watch ends with", err)
 	}
 	testkit.Await(t, func() error { // a node that answers late is briefly a suspect
-		table := strings.Join(lines(tool(t, "members", "--admin", one.Admin)), "\n")
+		table := strings.Join(strings.Fields(tool(t, "members", "--admin", one.Admin)), " ")
 		for _, want := range []string{"cluster berlin: 2 members", "* " + a.Self + " alive", b.Self + " alive", two.URL} {
 			if !strings.Contains(table, want) {
 				return errors.New("no " + want + " in\n" + table)
@@ -200,7 +200,7 @@ func TestTwoNodesAreOneCluster(t *testing.T) {
 		t.Error("the log has a panic")
 	}
 	wantParts(t, one.Log.String(), `next="--join `+one.Gossip,
-		"Page     "+one.URL, "Another  node --join "+one.Gossip, "Members  node members --admin "+one.Admin)
+		"Page     "+one.URL, "Another  rollcall --join "+one.Gossip, "Members  rollcall members --admin "+one.Admin)
 }
 
 func TestRoles(t *testing.T) {
@@ -261,7 +261,7 @@ func TestMemberReportsWhyItCannotStart(t *testing.T) {
 	dir := t.TempDir()
 	secrets := filepath.Join(dir, "secrets")
 	exits(t, 0, "", "certs", "--dir", secrets, "--cluster", "other", "n1")
-	taken, err := gateway.Listen("127.0.0.1:0")
+	taken, err := product.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -138,32 +138,3 @@ func TestFormsAndMessagesAgree(t *testing.T) {
 	n.programSays("USERS\n.*ok$", "top", "Users", "-n", "0")
 	n.programSays("--tenant has no effect", "token", "--user", "bob", "--tenant", "x", "--server", n.url)
 }
-
-func TestPublishClearsWhatItsFlagsName(t *testing.T) {
-	t.Parallel()
-	for flags, want := range map[string]string{
-		"--clear":              "app preferred",
-		"--clear --note=":      "note",
-		"--clear --note=lunch": "note",
-		"--clear --note=lunch --availability=Away": "app preferred note",
-		"--clear --note= --source=app":             "app note",
-		"--note=":                                  "note",
-		"--note= --source=note":                    "note",
-		"--note= --availability=Away":              "",
-	} {
-		var c commands
-		if _, err := parseCommand(&c, strings.Fields("publish "+flags)...); err != nil {
-			t.Fatal(err)
-		}
-		said, err := c.Publish.parse()
-		var cleared []string
-		for _, s := range said.sources(&c.Publish) {
-			if name, ok := strings.CutSuffix(describe(s), ": cleared"); ok {
-				cleared = append(cleared, name)
-			}
-		}
-		if got := strings.Join(cleared, " "); err != nil || got != want {
-			t.Errorf("%s clears %q, want %q: %v", flags, got, want, err)
-		}
-	}
-}

@@ -18,8 +18,6 @@ import (
 	"github.com/coder/websocket"
 
 	"rollcall/client"
-	"rollcall/cmd/node/internal/adminapi"
-	"rollcall/internal/parse"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest"
 	"rollcall/presence"
@@ -294,26 +292,6 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	}
 }
 
-func TestPublishWarnsOfFlagsWithoutEffect(t *testing.T) {
-	for flag, p := range map[string]Publish{
-		"--note":         {Source: "client", Availability: "Busy", Note: "x"},
-		"--availability": {Source: "note", Note: "x", Availability: "Busy"},
-		"--key":          {Source: "preferred", Availability: "Busy", Key: "k"},
-		"--duration":     {Source: "auto", Clear: true, Duration: "1h"},
-		"--activity":     {Source: "auto", Note: "x", Activity: "InACall"},
-		"--pinned":       {Source: "auto", Availability: "Busy", Pinned: true},
-	} {
-		var stderr strings.Builder
-		p.warnOfUnused(&stderr)
-		if _, err := p.parse(); err != nil || !strings.HasPrefix(stderr.String(), "! "+flag+" has no effect") {
-			t.Errorf("%+v: %v, %q", p, err, &stderr)
-		}
-	}
-	if _, err := (&Publish{Source: "client", Availability: "Busy", Clear: true}).parse(); err == nil {
-		t.Error("--clear would publish a device's state")
-	}
-}
-
 // Scripts written for earlier releases pass these flags.
 func TestFlagsWithoutEffectDoNotFailACommand(t *testing.T) {
 	testkit.Slow(t)
@@ -328,29 +306,4 @@ func TestFlagsWithoutEffectDoNotFailACommand(t *testing.T) {
 	n.programSays("! --quick has no effect.*ok$", "check", "--data", data, "--quick")
 }
 
-func TestExplainAcrossAClockChange(t *testing.T) {
-	testkit.Slow(t)
-	t.Parallel()
-	o := operate(t, "", nil)
-	o.has(o.answer(http.MethodPost, "/v1/publish", o.User(t, "alice"), busyCall), "^200")
-	_, body := request(t, http.MethodGet, o.Admin+"/admin/v1/explain?user=alice", "", "")
-	var r struct{ Since time.Time }
-	if err := json.Unmarshal([]byte(body), &r); err != nil {
-		t.Fatal(err)
-	}
-	change := r.Since.Truncate(time.Second).Add(time.Second) // the clocks go back after the publish
-	zone, err := parse.Offsets(fmt.Sprintf("7200,%d:3600", change.Unix()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	then := r.Since.In(zone)
-	o.until("^true$", func() string { return fmt.Sprint(time.Now().After(change)) })
-	for _, at := range []string{"", then.Format(time.TimeOnly)} {
-		var out strings.Builder
-		e := Explain{Client: adminapi.Client{Admin: o.Admin}, User: "alice", At: at}
-		if err := e.run(o.ctx, &out, time.Now().In(zone)); err != nil {
-			t.Fatal(err)
-		}
-		o.has(out.String(), `(?s)Busy.* since [^\n]*`+regexp.QuoteMeta(then.Format("15:04 -07:00"))+`.*\n>[^\n]* `+regexp.QuoteMeta(then.Format("15:04:05 -07:00")))
-	}
-}
+var noon = time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)

@@ -3,7 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"rollcall/internal/testkit"
 )
@@ -31,27 +30,4 @@ func TestPolicyAndCalendarsFromTheCommandLine(t *testing.T) {
 	n.says(`"name":"calendar work","by":"mail-server"`, "explain", aliceAddress, "--json")
 	n.says(`^calendar work: cleared`, append(publish, "--key", "work", "--source", "calendar", "--clear")...)
 	n.says(`Shown as Offline.*focus time begins`, "explain", aliceAddress)
-}
-
-func TestCalendarEntriesAsPeopleTypeThem(t *testing.T) {
-	now := time.Date(2030, 7, 1, 12, 0, 0, 0, time.FixedZone("", 2*60*60))
-	for text, want := range map[string]string{
-		"meeting,9:00,9:30":                               "01 09:00 01 09:30",
-		" Focus , now , in 90m":                           "01 12:00 01 13:30",
-		"meeting,2030-07-02T09:00,2030-07-02T10:00":       "02 09:00 02 10:00",
-		"outOfOffice,2030-07-02,2030-07-14,Away, ask Bob": "02 00:00 15 00:00 Away, ask Bob",
-		"meeting,9:00":                                    "write the kind",
-		"lunch,9:00,10:00":                                "the kind is",
-		"meeting,10:00,9:00":                              "does not end after",
-		"meeting,9:00,soon":                               "end: want a time",
-	} {
-		e, err := parseEntry(text, now)
-		got := e.Start.In(now.Location()).Format("02 15:04 ") + e.End.In(now.Location()).Format("02 15:04 ") + e.Message
-		if err != nil {
-			got = err.Error()
-		}
-		if !strings.Contains(got, want) {
-			t.Errorf("%q: got %q, want %q", text, got, want)
-		}
-	}
 }

@@ -13,15 +13,17 @@ import (
 	"testing"
 
 	"rollcall/cluster"
-	"rollcall/gateway"
-	"rollcall/internal/health"
-	"rollcall/internal/roster"
+	"rollcall/cmd/node/internal/backupcmd"
+	"rollcall/internal/admin"
+	"rollcall/internal/admin/health"
+	"rollcall/internal/admin/roster"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 )
 
 // memberIn starts a member on the given data directory. Like those of clusterOf, its test must not be parallel.
 func memberIn(t *testing.T, dir string, seeds ...operated) operated {
-	c := &gateway.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"}
+	c := &product.ClusterConfig{Name: "ops", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"}
 	for _, seed := range seeds {
 		m, _ := seed.Membership()
 		c.Join = append(c.Join, m.Gossip)
@@ -47,7 +49,7 @@ func TestAllNodesMeansTheRoster(t *testing.T) {
 	dir := t.TempDir()
 	one := memberIn(t, dir+"/1")
 	for range 2 {
-		backedUp(t, Backup{Admin: []string{one.Admin}, Dir: dir + "/backups", Keep: 2})
+		backedUp(t, backupcmd.Backup{Admin: []string{one.Admin}, Dir: dir + "/backups", Keep: 2})
 	}
 	one = one.remembering(dir+"/1", cluster.DirectoryProtocol, "ann", "ben")
 	two := memberIn(t, dir+"/2", one)
@@ -56,7 +58,7 @@ func TestAllNodesMeansTheRoster(t *testing.T) {
 
 	const verdict = `the backup is INCOMPLETE; not in this backup: nann \(ann\), nben \(ben\)\.`
 	var said strings.Builder
-	err := (&Backup{Admin: []string{two.Admin}, Dir: dir + "/backups", Keep: 1}).run(t.Context(), io.Discard, &said)
+	err := (&backupcmd.Backup{Admin: []string{two.Admin}, Dir: dir + "/backups", Keep: 1}).Run(t.Context(), io.Discard, &said)
 	files, _ := filepath.Glob(dir + "/backups/*.backup")
 	two.has(fmt.Sprint(&said, err, len(files)), "(?s)"+verdict+".*-incomplete.backup\n.*no other one was removed 3$")
 	exits(t, 0, "is intact.*\n"+verdict, "backup", "verify", files[2])
@@ -93,11 +95,11 @@ func TestBackupOfOneOfTwoMembersRemovesNoOther(t *testing.T) {
 	two := memberIn(t, dir+"/2", one)
 	backUp := func() string {
 		var said strings.Builder
-		err := (&Backup{Admin: []string{one.Admin}, Dir: dir + "/backups", Keep: 1}).run(t.Context(), io.Discard, &said)
+		err := (&backupcmd.Backup{Admin: []string{one.Admin}, Dir: dir + "/backups", Keep: 1}).Run(t.Context(), io.Discard, &said)
 		return fmt.Sprint(&said, err)
 	}
 	testkit.Eventually(t, "a complete backup", func() bool { return strings.Contains(backUp(), "the backup is complete\n") })
-	var report gateway.ClusterReport
+	var report admin.ClusterReport
 	_, text := request(t, "GET", two.Admin+"/admin/v1/cluster", "", "")
 	two.must(errors.Join(json.Unmarshal([]byte(text), &report), two.Close()))
 	testkit.Eventually(t, "a backup without a member", func() bool {

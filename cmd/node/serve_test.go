@@ -100,10 +100,7 @@ func TestDevelopmentTokensSurviveARestart(t *testing.T) {
 	t.Parallel()
 	data := "--data=" + t.TempDir() + "/store"
 	m := fromflags.Start(t, data, "--listen="+apart(t))
-	token, err := (&Token{Server: m.URL, User: "alice"}).fetch(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	token := strings.TrimSpace(tool(t, "token", "--server", m.URL, "--user", "alice"))
 	m.Stop(t)
 	m = fromflags.Start(t, data, "--listen="+strings.TrimPrefix(m.URL, "http://"))
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, m.URL+"/v1/me/blocks", nil)
@@ -118,25 +115,5 @@ func TestDevelopmentTokensSurviveARestart(t *testing.T) {
 	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
 		t.Errorf("a token from before the restart was answered %d", res.StatusCode)
-	}
-}
-
-func TestTokenErrors(t *testing.T) {
-	t.Parallel()
-	m := fromflags.Start(t)
-	for name, tt := range map[string]struct {
-		token Token
-		says  string
-	}{
-		"nobody listens": {Token{Server: "http://127.0.0.1:1", User: "alice"}, "no node answers"},
-		"nobody known":   {Token{Server: m.URL, User: "mallory"}, "not in the demo directory"},
-		"not a node":     {Token{Server: m.URL + "/v1", User: "alice"}, "not a node in development mode"},
-	} {
-		if _, err := tt.token.fetch(t.Context()); err == nil || !strings.Contains(err.Error(), tt.says) {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	if token, err := (&Token{Server: m.URL, App: true}).fetch(t.Context()); err != nil || strings.Count(token, ".") != 2 {
-		t.Errorf("application: %q, %v", token, err)
 	}
 }

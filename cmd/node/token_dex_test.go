@@ -3,13 +3,13 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"rollcall/internal/testkit"
@@ -60,10 +60,7 @@ func dexToken(t *testing.T, issuer, user string) string {
 	answer := wantStatus(t, 200, issuer+"/token", "",
 		"grant_type=password&client_id=rollcall&client_secret=secret&scope=openid+email+profile+groups&password=secret&username="+user+"@example.com",
 		"Content-Type", "application/x-www-form-urlencoded")
-	token, err := readToken(strings.NewReader(answer))
-	if err != nil {
-		t.Fatal(err)
-	}
+	token := accessToken(t, answer)
 	return token
 }
 
@@ -88,4 +85,14 @@ func TestTokensOfDex(t *testing.T) {
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1/presence?user=bob@example.com", alice, ""), "by recipe")
 	wantStatus(t, 403, m.URL+"/v1/publish", alice, `{"source":"note","note":"not mine","user":"bob@example.com"}`)
 	wantParts(t, wantStatus(t, 403, m.URL+"/v1/changes", alice, ""), "this token is a user's")
+}
+
+// accessToken returns the token in the answer of a token endpoint.
+func accessToken(t *testing.T, answer string) string {
+	t.Helper()
+	var granted struct {
+		Token string `json:"access_token"`
+	}
+	testkit.Must(t, json.Unmarshal([]byte(answer), &granted))
+	return granted.Token
 }

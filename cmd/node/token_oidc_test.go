@@ -15,7 +15,6 @@ import (
 
 	"github.com/coder/websocket"
 
-	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest/fromflags"
 )
@@ -46,10 +45,7 @@ func TestTokensOfARealProvider(t *testing.T) {
 	user := wantStatus(t, 200, issuer+"/sign-in?user="+url.QueryEscape(namedUser), "", "")
 	granted := wantStatus(t, 200, issuer+"/token", "", "grant_type=client_credentials&scope=Presence.ReadWrite.All+Presence.Changes.Read.All",
 		"Content-Type", "application/x-www-form-urlencoded", "Authorization", "Basic c2VydmljZTpzZWNyZXQ=")
-	app, err := readToken(strings.NewReader(granted))
-	if err != nil {
-		t.Fatal(err)
-	}
+	app := accessToken(t, granted)
 	wantStatus(t, 200, m.URL+"/v1/publish", app, `{"source":"note","note":"by name","user":"auth0|42"}`)
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1.0/me/presence", user, ""), namedGUID, "by name")
 	wantParts(t, wantStatus(t, 200, m.URL+"/v1.0/users/auth0%7C42/presence", app, ""), `"id":"auth0|42"`, "by name")
@@ -73,8 +69,7 @@ func TestTokensOfARealProvider(t *testing.T) {
 	wantParts(t, wantStatus(t, 200, m.Admin+"/metrics", "", ""), `rollcall_token_refusals_total{reason="audience"} 3`)
 	for token, want := range map[string]string{user: `sub is "auth0|42": 8:orgid:` + namedGUID, wrong: "REFUSED  audience", "opaque": "REFUSED  format"} {
 		var out bytes.Buffer
-		explainer := Token{Client: adminapi.Client{Admin: m.Admin}}
-		if err := explainer.explain(t.Context(), strings.NewReader(token), &out); (err == nil) != (token == user) {
+		if err := executeWithInput(t.Context(), token, &out, "token", "explain", "--admin", m.Admin); (err == nil) != (token == user) {
 			t.Errorf("%s: %v", want, err)
 		}
 		wantParts(t, out.String(), want)

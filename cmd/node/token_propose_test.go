@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest/fromflags"
 )
@@ -44,12 +43,14 @@ func pathIssuers(t *testing.T) (base string, sign func(path, claims string) stri
 	}
 }
 
+// The GUID of the user "auth0|42" in the tenant "example", computed with Python's uuid.uuid5.
+const namedUser, namedGUID = "auth0|42", "654ef224-878f-5d62-be7d-01f49c325b80"
+
 // followProposals returns what token explain prints, and the flags after the changes that it proposes, as a shell reads them.
 func followProposals(t *testing.T, admin, token string, flags []string) (said string, changed []string) {
 	t.Helper()
 	var out bytes.Buffer
-	explainer := Token{Client: adminapi.Client{Admin: admin}}
-	_ = explainer.explain(t.Context(), strings.NewReader(token), &out) // the output has the verdict
+	_ = executeWithInput(t.Context(), token, &out, "token", "explain", "--admin", admin) // the output has the verdict
 	changed = slices.Clone(flags)
 	for line := range strings.Lines(out.String()) {
 		verb, rest, _ := strings.Cut(line, " ")

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/gateway"
+	"rollcall/internal/node"
 )
 
 // succeeds returns the body of an answer, and whether its status is 2xx.
@@ -53,7 +53,7 @@ func TestAdminListenerRefusesWebhookCalls(t *testing.T) {
 }
 
 func TestHeldPortOutlivesItsListener(t *testing.T) {
-	l, err := gateway.Listen("127.0.0.1:0")
+	l, err := node.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

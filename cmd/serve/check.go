@@ -16,7 +16,7 @@ import (
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
 	"rollcall/cmd/settings"
-	"rollcall/gateway"
+	"rollcall/internal/node"
 	"rollcall/persistence"
 )
 
@@ -109,7 +109,7 @@ func (s *Flags) checkIssuers() error {
 		return nil
 	}
 	complete := *s
-	complete.Audience = cmp.Or(s.Audience, gateway.Audience)
+	complete.Audience = cmp.Or(s.Audience, node.Audience)
 	return errorOf(complete.trust())
 }
 
@@ -179,7 +179,7 @@ func (s *Flags) checkCluster(ctx context.Context) error {
 
 // hasRole reports whether the node has the role. It returns true if --roles is invalid, so that no check is skipped.
 func (s *Flags) hasRole(role topology.Role) bool {
-	roles, err := gateway.ParseRoles(s.Roles)
+	roles, err := topology.ParseRoles(s.Roles)
 	return err != nil || roles&role != 0
 }
 
@@ -195,12 +195,12 @@ func (s *Flags) clusterWarnings() (warnings []string) {
 	}
 	if !s.wanted() && wasMember(s.Data) {
 		warnings = append(warnings, fmt.Sprintf("--data %s belongs to a member of a cluster, but without --gossip-listen or --join the node "+
-			"serves alone: restore these settings, or delete %s", s.Data, gateway.MetFile(s.Data)))
+			"serves alone: restore these settings, or delete %s", s.Data, node.MetFile(s.Data)))
 	}
 	return warnings
 }
 
-func wasMember(dataDir string) bool { return len(gossip.Met(gateway.MetFile(dataDir))) > 0 }
+func wasMember(dataDir string) bool { return len(gossip.Met(node.MetFile(dataDir))) > 0 }
 
 // Warnings returns warnings about settings that are valid but probably unintended.
 func (s *Flags) Warnings() []string {

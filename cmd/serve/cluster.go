@@ -15,7 +15,8 @@ import (
 	"time"
 
 	"rollcall/cluster/gossip"
-	"rollcall/gateway"
+	"rollcall/cluster/topology"
+	"rollcall/internal/node"
 )
 
 // ClusterFlags make a node a member of a cluster. Without --gossip-listen,
@@ -52,8 +53,8 @@ func (f *ClusterFlags) wanted() bool {
 
 // Config checks the flags and returns the cluster configuration, or all errors joined. It returns nil, nil for a
 // standalone node.
-func (f *ClusterFlags) Config(ctx context.Context) (*gateway.ClusterConfig, error) {
-	roles, err := gateway.ParseRoles(f.Roles)
+func (f *ClusterFlags) Config(ctx context.Context) (*node.ClusterConfig, error) {
+	roles, err := topology.ParseRoles(f.Roles)
 	if err != nil {
 		err = fmt.Errorf("--roles: %w", err)
 	}
@@ -61,7 +62,7 @@ func (f *ClusterFlags) Config(ctx context.Context) (*gateway.ClusterConfig, erro
 	if !f.wanted() {
 		return nil, errors.Join(err, f.alone())
 	}
-	c := &gateway.ClusterConfig{
+	c := &node.ClusterConfig{
 		Name: f.Cluster, Gossip: f.GossipListen, Peer: f.PeerListen, Secrets: f.Secrets, Join: f.Join,
 		Expect: f.Expect, Roles: roles, Zone: f.Zone,
 	}
@@ -177,7 +178,7 @@ func checkAddress(flag, address string, leastPort int) error {
 
 // addresses fills in the gossip and peer addresses. A missing address defaults to a free port on the host of the other
 // one. If both are missing, the host is the local address that routes to the first seed.
-func (f *ClusterFlags) addresses(ctx context.Context, c *gateway.ClusterConfig) error {
+func (f *ClusterFlags) addresses(ctx context.Context, c *node.ClusterConfig) error {
 	if err := errors.Join(checkListenAddress("--gossip-listen", c.Gossip), checkListenAddress("--peer-listen", c.Peer)); err != nil {
 		return err
 	}
@@ -247,12 +248,12 @@ func seedAddress(seed string) (string, error) {
 var SecretFiles = []string{"ca.pem", "node.pem", "node-key.pem", "gossip.keys"}
 
 // requireSecrets returns an error if a cluster address is not a loopback address and --secrets is not set.
-func requireSecrets(c *gateway.ClusterConfig) error {
+func requireSecrets(c *node.ClusterConfig) error {
 	for _, a := range [][2]string{
 		{"--gossip-listen", c.Gossip}, {"--peer-listen", c.Peer}, {"--gossip-advertise", c.GossipAdvertise}, {"--peer-advertise", c.PeerAdvertise},
 	} {
 		if flag, address := a[0], a[1]; c.Secrets == "" && address != "" && !loopback(address) {
-			return fmt.Errorf("%s %s is not a loopback address, so the cluster needs --secrets: make them with %s certs", flag, address, Program())
+			return fmt.Errorf("%s %s is not a loopback address, so the cluster needs --secrets: make them with rollcall certs", flag, address)
 		}
 	}
 	return nil
@@ -266,7 +267,7 @@ func (f *ClusterFlags) checkSecretFiles() error {
 	}
 	for _, name := range SecretFiles {
 		if _, err := readText(filepath.Join(f.Secrets, name)); errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("--secrets %s has no %s, make it with %s certs: %w", f.Secrets, name, Program(), err)
+			return fmt.Errorf("--secrets %s has no %s, make it with rollcall certs: %w", f.Secrets, name, err)
 		} else if err != nil {
 			return fmt.Errorf("--secrets: %w", err)
 		}
@@ -275,7 +276,7 @@ func (f *ClusterFlags) checkSecretFiles() error {
 }
 
 // advertise sets the addresses announced to other nodes, if they differ from the listen addresses.
-func (f *ClusterFlags) advertise(c *gateway.ClusterConfig) (err error) {
+func (f *ClusterFlags) advertise(c *node.ClusterConfig) (err error) {
 	if c.GossipAdvertise, err = advertised("--gossip", f.GossipAdvertise, &c.Gossip); err != nil {
 		if f.PeerAdvertise == "" { // its default derives from the invalid gossip address
 			return err

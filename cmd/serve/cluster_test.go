@@ -9,7 +9,7 @@ import (
 
 	"rollcall/cluster/devca"
 	"rollcall/cluster/topology"
-	"rollcall/gateway"
+	"rollcall/internal/node"
 )
 
 // seedFile writes text to a file of seeds and returns its path.
@@ -22,7 +22,7 @@ func seedFile(t *testing.T, text string) string {
 	return path
 }
 
-func clustered(t *testing.T, args ...string) (*gateway.ClusterConfig, error) {
+func clustered(t *testing.T, args ...string) (*node.ClusterConfig, error) {
 	t.Helper()
 	s, err := flags(t, args...)
 	if err != nil {
@@ -91,7 +91,7 @@ func TestClusterFlags(t *testing.T) {
 	if err := devca.Write(r); err != nil {
 		t.Fatal(err)
 	}
-	for args, want := range map[string]*gateway.ClusterConfig{
+	for args, want := range map[string]*node.ClusterConfig{
 		"":                          nil,
 		"--cluster=x":               nil,
 		"--roles=presence,gateway":  nil,
@@ -123,7 +123,7 @@ func TestClusterFlags(t *testing.T) {
 	}
 }
 
-func same(a, b *gateway.ClusterConfig) bool {
+func same(a, b *node.ClusterConfig) bool {
 	return a.Name == b.Name && a.Gossip == b.Gossip && a.Peer == b.Peer && a.Roles == b.Roles && a.Zone == b.Zone &&
 		a.Expect == b.Expect && a.Secrets == b.Secrets && strings.Join(a.Join, " ") == strings.Join(b.Join, " ")
 }
@@ -152,7 +152,7 @@ func TestGatewayOfAClusterNeedsAnAddressForClients(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := gateway.Config{}
+		c := node.Config{}
 		if c.Cluster, err = s.ClusterFlags.Config(t.Context()); err != nil {
 			t.Fatal(err)
 		}

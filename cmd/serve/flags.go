@@ -15,8 +15,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"rollcall/cmd/settings"
-	"rollcall/gateway"
 	"rollcall/gateway/front"
+	"rollcall/internal/admin"
 	"rollcall/persistence"
 )
 
@@ -158,14 +158,14 @@ func (s *Flags) ReadFile(path string) error {
 }
 
 // Settings lists the values with their sources, without secrets.
-func (s *Flags) Settings() []gateway.SettingReport { return report(s.settings, s.implicitDev()) }
+func (s *Flags) Settings() []admin.SettingReport { return report(s.settings, s.implicitDev()) }
 
 // report converts the settings for display. It shows an implicit development mode as dev: true, so that the output
 // works as a configuration file.
-func report(all settings.Settings, implicitDev bool) []gateway.SettingReport {
-	list := make([]gateway.SettingReport, len(all))
+func report(all settings.Settings, implicitDev bool) []admin.SettingReport {
+	list := make([]admin.SettingReport, len(all))
 	for i, s := range all {
-		list[i] = gateway.SettingReport{Name: s.Name, Value: s.Shown(), Source: s.Source}
+		list[i] = admin.SettingReport{Name: s.Name, Value: s.Shown(), Source: s.Source}
 		if s.Name == "dev" && implicitDev {
 			list[i].Value = true
 		}

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/node"
 	"rollcall/web"
 )
 
@@ -155,7 +155,7 @@ func (s *Flags) issuerWarnings() (warnings []string) {
 }
 
 // tokens configures token verification: the operator's issuers or, in development mode, the node's built-in issuer.
-func (s *Flags) tokens(ctx context.Context, dev bool, c *gateway.Config) (err error) {
+func (s *Flags) tokens(ctx context.Context, dev bool, c *node.Config) (err error) {
 	if !dev {
 		trust, err := s.trust()
 		if err != nil {
@@ -167,7 +167,7 @@ func (s *Flags) tokens(ctx context.Context, dev bool, c *gateway.Config) (err er
 		return s.page(c)
 	}
 	c.Page = web.Handler()
-	d := devissuer.Config{KeyFile: s.DevKey, URL: c.Base + "/dev", Audience: gateway.Audience}
+	d := devissuer.Config{KeyFile: s.DevKey, URL: c.Base + "/dev", Audience: node.Audience}
 	if d.KeyFile == "" {
 		// Put the key next to the data directory, which belongs to the store alone.
 		d.KeyFile = filepath.Clean(s.Data) + ".dev-key"

@@ -12,7 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/cmd/settings"
-	"rollcall/gateway"
+	"rollcall/internal/admin"
+	"rollcall/internal/node"
 	"rollcall/panics"
 )
 
@@ -39,7 +40,7 @@ type live struct {
 }
 
 // startNode starts the node and connects the reloadable settings to it.
-func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err error) {
+func (m *Main) startNode(ctx context.Context, s *Flags, c node.Config) (err error) {
 	l := &m.live
 	l.mu.Lock() // the admin listener answers before m.node is set
 	defer l.mu.Unlock()
@@ -59,7 +60,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c gateway.Config) (err e
 	c.Server.AdminTokens = func() []string { return *l.adminTokens.Load() }
 	warnings := s.Warnings() // compute these first: the first commit rewrites the user-ids file that they compare with
 	c.Store.FirstUser = m.userIDs.usersStored
-	if m.node, err = gateway.Start(ctx, c); err != nil {
+	if m.node, err = node.Start(ctx, c); err != nil {
 		return err
 	}
 	l.observe(m.node.Registerer())
@@ -84,7 +85,7 @@ func (m *Main) warn(warnings []string) {
 	}
 }
 
-func (l *live) inForce() []gateway.SettingReport {
+func (l *live) inForce() []admin.SettingReport {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return report(l.settings, l.implicitDev)

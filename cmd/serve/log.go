@@ -186,7 +186,7 @@ func (m *Main) announce(w io.Writer) {
 	case !serves:
 		fmt.Fprintf(&b, "rollcall keeps presence for the gateways of cluster %s; %s serves /livez and /readyz\n", member.Cluster, m.URL)
 	case m.dev:
-		fmt.Fprintf(&b, "  Page     %[1]s/\n  Token    %[2]s token --server %[1]s --user alice\n", m.URL, Program())
+		fmt.Fprintf(&b, "  Page     %[1]s/\n  Token    rollcall token --server %[1]s --user alice\n", m.URL)
 	default:
 		fmt.Fprintf(&b, "rollcall serves %s\n", m.URL)
 	}
@@ -195,9 +195,9 @@ func (m *Main) announce(w io.Writer) {
 	}
 	if clustered {
 		fmt.Fprintf(&b, "  Node     %s of cluster %s, gossip %s, peers %s\n", member.ID, member.Cluster, member.Gossip, member.Peer)
-		fmt.Fprintf(&b, "  Another  %s --join %s%s\n", Program(), member.Gossip, m.joinFlags())
+		fmt.Fprintf(&b, "  Another  rollcall --join %s%s\n", member.Gossip, m.joinFlags())
 		if m.Admin != "" {
-			fmt.Fprintf(&b, "  Members  %s members --admin %s\n", Program(), m.Admin)
+			fmt.Fprintf(&b, "  Members  rollcall members --admin %s\n", m.Admin)
 		}
 	}
 	if m.dev && serves {

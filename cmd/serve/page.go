@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"rollcall/cmd/internal/mangled"
-	"rollcall/gateway"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/node"
 	"rollcall/internal/signin"
 	"rollcall/web"
 )
@@ -41,7 +41,7 @@ func (s *Flags) checkPage() error {
 }
 
 // page makes a production node serve the page if the operator has turned it on.
-func (s *Flags) page(c *gateway.Config) (err error) {
+func (s *Flags) page(c *node.Config) (err error) {
 	if s.Page {
 		c.Page = web.Handler()
 		c.SignIn, err = s.signIn(c.Base)

@@ -1,12 +1,12 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"syscall"
@@ -15,7 +15,8 @@ import (
 	"github.com/alecthomas/kong"
 	"golang.org/x/mod/module"
 
-	"rollcall/gateway"
+	"rollcall/internal/base/release"
+	"rollcall/internal/node"
 )
 
 // version is set by a release's build: -ldflags "-X rollcall/cmd/serve.version=1.2.3".
@@ -34,7 +35,7 @@ func (VersionFlag) BeforeReset(k *kong.Kong) error {
 }
 
 // Build returns the program's version and revision.
-func Build() gateway.Build {
+func Build() node.Build {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		info = &debug.BuildInfo{}
@@ -42,8 +43,8 @@ func Build() gateway.Build {
 	return buildOf(version, info)
 }
 
-func buildOf(stamped string, info *debug.BuildInfo) gateway.Build {
-	b := gateway.Build{Version: stamped}
+func buildOf(stamped string, info *debug.BuildInfo) node.Build {
+	b := node.Build{Version: stamped}
 	main := &info.Main
 	if main.Replace != nil { // built as a dependency with a replace directive
 		main = main.Replace
@@ -52,7 +53,7 @@ func buildOf(stamped string, info *debug.BuildInfo) gateway.Build {
 		b.Version = commitVersion(main.Version)
 	}
 	if b.Version == "" || b.Version == "(devel)" {
-		b.Version = "devel"
+		b.Version = release.Last + "+devel"
 	}
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" {
@@ -63,26 +64,20 @@ func buildOf(stamped string, info *debug.BuildInfo) gateway.Build {
 }
 
 // commitVersion converts the module version that Go records into the version of the same commit's packages: 1.2.3 for a
-// tagged commit, 1.2.3+TIME for a later one, and 0.0.TIME before the first tag. TIME is the commit's, so versions rise.
+// tagged commit, and 1.2.3+TIME for a later one. TIME is the commit's, so versions rise. Without a tag, it counts from
+// the last release.
 func commitVersion(v string) string {
 	if when, err := module.PseudoVersionTime(v); err == nil {
 		base, _ := module.PseudoVersionBase(strings.TrimSuffix(v, "+dirty")) // v is valid, since it has a time
-		if v = base + "+"; base == "" {
-			v = "0.0."
-		}
-		v += when.Format(module.PseudoVersionTimestampFormat)
+		v = cmp.Or(base, release.Last) + "+" + when.Format(module.PseudoVersionTimestampFormat)
 	}
 	return strings.TrimPrefix(strings.TrimSuffix(v, "+dirty"), "v")
 }
 
-// Program returns the program's name for help and error texts. It is "rollcall" when installed, because "node" is also
-// Node.js, and "node" in a checkout.
-func Program() string {
-	if strings.HasPrefix(strings.ToLower(filepath.Base(os.Args[0])), "rollcall") {
-		return "rollcall"
-	}
-	return "node"
-}
+// Program returns "rollcall", the name of the program in help and error texts.
+//
+// Deprecated: The name no longer depends on how the program is started.
+func Program() string { return "rollcall" }
 
 // Signalled returns a context that is cancelled by the first SIGTERM or SIGINT. The default handlers are restored
 // before that, so a second signal always kills the process. signal.NotifyContext does not guarantee this order.

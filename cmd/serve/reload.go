@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rollcall/cmd/settings"
-	"rollcall/gateway"
+	"rollcall/internal/admin"
 )
 
 // reloadTime is the timeout of a reload. It is shorter than the timeout of the reload command.
@@ -18,7 +18,7 @@ const tokensGroup = "Tokens"
 
 // Reload reads the configuration again and applies the settings that can change at run time. If it returns an error,
 // nothing has changed. It logs the outcome.
-func (m *Main) Reload(ctx context.Context) (gateway.ReloadReport, error) {
+func (m *Main) Reload(ctx context.Context) (admin.ReloadReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, reloadTime)
 	defer cancel()
 	m.live.mu.Lock()
@@ -48,7 +48,7 @@ func (l *live) check(ctx context.Context) error {
 	return load(l.input).Verify(ctx)
 }
 
-func (m *Main) reload(ctx context.Context) (r gateway.ReloadReport, err error) {
+func (m *Main) reload(ctx context.Context) (r admin.ReloadReport, err error) {
 	l := &m.live
 	if l.settings == nil {
 		return r, errors.New("the node's settings were set by a program, so they cannot be reloaded")
@@ -96,8 +96,8 @@ func (m *Main) reloadIssuers(ctx context.Context, next *Flags) error {
 
 // record stores the settings now in effect and returns the reload's report. newContent marks the settings whose file
 // contents have changed.
-func (m *Main) record(next *Flags, newContent map[string]bool) gateway.ReloadReport {
-	r := gateway.ReloadReport{Applied: []string{}, NeedsRestart: []string{}}
+func (m *Main) record(next *Flags, newContent map[string]bool) admin.ReloadReport {
+	r := admin.ReloadReport{Applied: []string{}, NeedsRestart: []string{}}
 	for i, s := range next.settings {
 		changed := !s.Same(m.live.settings[i])
 		if changed && !m.reloadable(s, next) {

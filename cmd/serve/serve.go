@@ -19,9 +19,9 @@ import (
 
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/topology"
-	"rollcall/gateway"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph"
+	"rollcall/internal/node"
 	"rollcall/limit"
 	"rollcall/persistence"
 )
@@ -32,7 +32,7 @@ type Main struct {
 	Admin  string // the URL of the admin listener, or "" if there is none
 	Failed <-chan error
 
-	node    *gateway.Node
+	node    *node.Node
 	admin   net.Listener // nil if there is no admin listener
 	log     *nodeLog
 	live    live
@@ -62,14 +62,14 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 		return nil, err
 	}
 	if cluster != nil { // read this before --reset-data moves the store aside
-		cluster.Met = gossip.Met(gateway.MetFile(s.Data))
+		cluster.Met = gossip.Met(node.MetFile(s.Data))
 	}
 	userIDs := s.newUserIDFile(logs.Logger)
 	if err := s.resetData(logs.Logger); err != nil {
 		return nil, err
 	}
 	failed, fatal := firstFailure()
-	c := gateway.Config{
+	c := node.Config{
 		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout, DrainDelay: s.DrainDelay,
 		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.notifyHosts(), Build: Build(), LogRequests: logs.requests.Load,
 		LDAP: s.ldap(),
@@ -184,16 +184,16 @@ func loopback(address string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-func (s *Flags) listen() (c gateway.ServerConfig, err error) {
+func (s *Flags) listen() (c node.ServerConfig, err error) {
 	c.ProxyProtocol = s.ProxyProtocol
 	if c.Proxies, err = s.proxies(); err != nil {
 		return c, err
 	}
-	if c.Public, err = gateway.Listen(s.Listen); err != nil {
+	if c.Public, err = node.Listen(s.Listen); err != nil {
 		return c, s.errListen("--listen", err)
 	}
 	if s.AdminListen != "" {
-		if c.Admin, err = gateway.Listen(s.AdminListen); err != nil {
+		if c.Admin, err = node.Listen(s.AdminListen); err != nil {
 			return c, errors.Join(s.errListen("--admin-listen", err), c.Public.Close())
 		}
 	}
@@ -207,7 +207,7 @@ func (s *Flags) errListen(flag string, err error) error {
 	return s.settings.Locate(fmt.Errorf("%s: %w", flag, err))
 }
 
-func closeAll(c *gateway.ServerConfig) error {
+func closeAll(c *node.ServerConfig) error {
 	err := c.Public.Close()
 	if c.Admin != nil {
 		err = errors.Join(err, c.Admin.Close())
@@ -237,7 +237,7 @@ func (s *Flags) base(listening net.Addr) (string, error) {
 
 // requirePublicURL returns an error if a gateway in a cluster listens on a wildcard address without --public-url. Other
 // nodes need that URL to redirect clients.
-func (s *Flags) requirePublicURL(c *gateway.Config) error {
+func (s *Flags) requirePublicURL(c *node.Config) error {
 	host, _, _ := net.SplitHostPort(c.Server.Public.Addr().String()) // a listener's address is always valid
 	if c.Cluster == nil || c.Cluster.Roles&topology.Gateway == 0 || s.PublicURL != "" || !net.ParseIP(host).IsUnspecified() {
 		return nil

@@ -3,6 +3,8 @@ package serve
 import (
 	"runtime/debug"
 	"testing"
+
+	"rollcall/internal/base/release"
 )
 
 func TestVersionOfABuild(t *testing.T) {
@@ -13,12 +15,12 @@ func TestVersionOfABuild(t *testing.T) {
 	}{
 		{"1.2.3", debug.Module{Version: "v0.1.0"}, "1.2.3"},
 		{"", debug.Module{Version: "v0.1.0"}, "0.1.0"},
-		{"", debug.Module{Version: "v0.0.0-20261226002757-cb9ce71a1e7c"}, "0.0.20261226002757"},
-		{"", debug.Module{Version: "v0.0.0-20261226002757-cb9ce71a1e7c+dirty"}, "0.0.20261226002757"},
-		{"", debug.Module{Version: "v1.2.4-0.20261226002757-cb9ce71a1e7c"}, "1.2.3+20261226002757"},
-		{"", debug.Module{Version: "v1.3.0-rc1.0.20261226002757-cb9ce71a1e7c"}, "1.3.0-rc1+20261226002757"},
+		{"", debug.Module{Version: "v0.0.0-20261227120000-5211ac26a1e7"}, release.Last + "+20261227120000"},
+		{"", debug.Module{Version: "v0.0.0-20261227120000-5211ac26a1e7+dirty"}, release.Last + "+20261227120000"},
+		{"", debug.Module{Version: "v1.2.4-0.20261227120000-5211ac26a1e7"}, "1.2.3+20261227120000"},
+		{"", debug.Module{Version: "v1.3.0-rc1.0.20261227120000-5211ac26a1e7"}, "1.3.0-rc1+20261227120000"},
 		{"", debug.Module{Version: "v0.0.0", Replace: &debug.Module{Version: "v0.2.0"}}, "0.2.0"},
-		{"", debug.Module{Version: "(devel)"}, "devel"},
+		{"", debug.Module{Version: "(devel)"}, release.Last + "+devel"},
 	} {
 		info := debug.BuildInfo{Main: tt.module, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}}}
 		if got := buildOf(tt.stamped, &info); got.Version != tt.want || got.Revision != "abc" {

@@ -32,7 +32,7 @@ func readFile(path string, flags []*kong.Flag) (map[string]entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parse(path, text, flags)
+	return parseFile(path, text, flags)
 }
 
 func readText(path string) ([]byte, error) {
@@ -51,7 +51,7 @@ func readText(path string) ([]byte, error) {
 	return text, nil
 }
 
-func parse(path string, text []byte, flags []*kong.Flag) (map[string]entry, error) {
+func parseFile(path string, text []byte, flags []*kong.Flag) (map[string]entry, error) {
 	text, err := saved.Text(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

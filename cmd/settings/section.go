@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"rollcall/cmd/internal/mangled"
-	values "rollcall/internal/parse"
+	values "rollcall/internal/base/parse"
 	"rollcall/saved"
 )
 

@@ -126,7 +126,7 @@ func FuzzFile(f *testing.F) {
 	f.Add([]byte("name: &a x\norigin: [*a, b]\n---\n"))
 	flags := kong.Must(new(sample)).Model.Flags
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if _, err := parse("c.yaml", text, flags); err != nil && !strings.HasPrefix(err.Error(), "c.yaml:") {
+		if _, err := parseFile("c.yaml", text, flags); err != nil && !strings.HasPrefix(err.Error(), "c.yaml:") {
 			t.Errorf("the file is not named: %v", err)
 		}
 	})

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rollcall/internal/spelling"
+	"rollcall/internal/base/parse"
 )
 
 // normal converts a name to the spelling of flags: lower case, with hyphens.
@@ -19,7 +19,7 @@ func nearest(name string, known []string) (best string) {
 		if len(name) > len(k)+least {
 			continue
 		}
-		if d := spelling.Distance(name, k); d < least {
+		if d := parse.EditDistance(name, k); d < least {
 			best, least = k, d
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/presence"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"rollcall/internal/addresses"
+	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
-	"rollcall/internal/parse"
+	"rollcall/internal/directory/addresses"
 	"rollcall/presence"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/messages"
 )
 

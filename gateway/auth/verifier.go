@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rollcall/internal/addresses"
+	"rollcall/internal/directory/addresses"
 	"rollcall/messages"
 	"rollcall/presence"
 )

@@ -18,10 +18,10 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/explain"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -176,7 +176,7 @@ func startWithHistory(b *testing.B, u presence.UserID, entries int, end time.Tim
 		}
 		testkit.Must(b, log.Flush(history.Retention{Now: end, Of: keepADay}))
 	}
-	return gatewaytest.Start(b, gatewaytest.Options{Dir: dir, Cluster: &gateway.ClusterConfig{Name: "bench", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
+	return gatewaytest.Start(b, gatewaytest.Options{Dir: dir, Cluster: &node.ClusterConfig{Name: "bench", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
 }
 
 func startCluster(b *testing.B, size int, u presence.UserID, entries int) (nodes []*gatewaytest.Node) {

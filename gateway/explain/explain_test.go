@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -114,7 +115,7 @@ func TestEveryPastMomentIsExplainedAsItWasRead(t *testing.T) {
 			read[time.Now()] = [2]string{seenBy(user), seenBy(outsider)}
 			wait(300 * time.Millisecond)
 		}
-		e, err := w.Evidence(w.t.Context(), user, outsider)
+		e, err := clusterdata.Of(w).History.Evidence(w.t.Context(), user, outsider)
 		w.must(err)
 		for at, want := range read {
 			r, err := build(Question{At: at, Viewer: outsider}, e)

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/actors"
 	"rollcall/gateway/front"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata/clusterhistory"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -110,7 +110,7 @@ type builder struct {
 }
 
 // Build returns the report for q. Every error is a *messages.Error that describes a problem with q.
-func Build(q Question, e *actors.Evidence) (*Report, error) {
+func Build(q Question, e *clusterhistory.Evidence) (*Report, error) {
 	b := &builder{Question: q, policies: e.Policies, present: newSnapshot(e.Now)}
 	for _, m := range e.History {
 		b.history = append(b.history, newSnapshot(m))
@@ -142,7 +142,7 @@ func Build(q Question, e *actors.Evidence) (*Report, error) {
 	return r, nil
 }
 
-func (b *builder) warnOfNodes(e *actors.Evidence) {
+func (b *builder) warnOfNodes(e *clusterhistory.Evidence) {
 	if e.Now.Incomplete {
 		b.report.MayBeOld("it is the copy on " + b.report.Node + ", and the node that knows best has not answered")
 	}
@@ -242,7 +242,7 @@ func (b *builder) suppose(text string) (err error) {
 func (b *builder) without(source string) error {
 	var others []string
 	dropped := b.moment.record.Drop(func(e presence.Element) bool {
-		if sourceKind(e.Key) == presence.KindBlock || !e.Live(b.moment.at) {
+		if !isSource(e.Key) || !e.Live(b.moment.at) {
 			return false
 		}
 		id := sourceID(e.Key)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/internal/ending"
+	"rollcall/internal/base/endcause"
 	"rollcall/presence"
 )
 
@@ -155,11 +155,6 @@ var (
 	entryNames  = map[presence.EntryKind]string{presence.Meeting: "a meeting", presence.Focus: "focus time", presence.OutOfOffice: "out of office"}
 )
 
-func isPlan(k presence.Key) bool {
-	_, ok := k.PlanID()
-	return ok
-}
-
 // sourceID returns the key that the publisher has given to a source, or "" if it has none.
 func sourceID(k presence.Key) string {
 	if id, ok := k.CalendarID(); ok {
@@ -170,12 +165,10 @@ func sourceID(k presence.Key) string {
 }
 
 func sourceKind(k presence.Key) string {
-	_, calendar := k.CalendarID()
-	switch kind, id := k.Split(); {
-	case calendar:
+	_, id := k.Split()
+	switch kind := k.Kind(); {
+	case kind == presence.KindKeyedCalendar:
 		return presence.KindCalendar
-	case isPlan(k):
-		return "plan"
 	case kind != presence.KindSession:
 		return kind
 	case strings.HasPrefix(id, "@"):
@@ -318,7 +311,7 @@ func (b *builder) source(in presence.Input, x *presence.Explanation) Source {
 		Key: string(e.Key), Kind: sourceKind(e.Key), Name: sourceName(e), Said: saidText(e.Value), SaidAt: timeOf(e.Said(from.rules.IdleAfter)),
 		Node: b.nodeOf(e, from), Outcome: in.Outcome.String(), By: b.by(e.Value),
 	}
-	var why ending.Cause
+	var why endcause.Cause
 	if in.Outcome == presence.OutcomeEnded {
 		s.Reason, why = b.endText(in.Element)
 	} else {
@@ -339,7 +332,7 @@ func (b *builder) source(in presence.Input, x *presence.Explanation) Source {
 		if in.Availability != session.Availability {
 			s.Reason = "idle for " + spanText(b.moment.at.Sub(s.LastActive)) + ", so " + in.Availability.String() + "; " + s.Reason
 		}
-		if absent := b.absence(e); absent.cause != ending.Unknown {
+		if absent := b.absence(e); absent.cause != endcause.Unknown {
 			s.Reason, why = s.Reason+"; in its grace period "+absent.text(), absent.cause
 		} else if session.Leased && !b.connected(e) {
 			s.Reason += "; its connection is lost"
@@ -388,7 +381,7 @@ func reason(in presence.Input, x *presence.Explanation, rules presence.Rules) st
 	switch w := x.Winner(); {
 	case sourceKind(in.Key) == presence.KindLocation:
 		return "the " + lowerFirst(x.State.LocationSource.String()) + " location goes first"
-	case in.Availability == presence.PresenceUnknown && (in.Key == presence.NoteKey || isPlan(in.Key)):
+	case in.Availability == presence.PresenceUnknown && (in.Key == presence.NoteKey || in.Key.Kind() == presence.KindPlan):
 		return "a later decision about the note goes first"
 	case rules.WithoutDevice && in.Entry.Kind != 0 && x.State.OutOfOffice && !hasSession(x):
 		return "does not count during out of office without a device"
@@ -411,3 +404,6 @@ func hasSession(x *presence.Explanation) bool {
 		return ok && in.Outcome != presence.OutcomeEnded
 	})
 }
+
+// isSource reports whether an element reports or plans a state, unlike a block or a setting.
+func isSource(k presence.Key) bool { return !k.Choice() || k.Kind() == presence.KindPlan }

@@ -7,14 +7,14 @@ import (
 	"strings"
 
 	"rollcall/gateway/front"
-	"rollcall/internal/ending"
+	"rollcall/internal/base/endcause"
 	"rollcall/presence"
 )
 
 // cause is one reason for a change. Its text is in the present tense, so that it fits both past and future changes.
 type cause struct {
 	kind, text string
-	ending     ending.Cause // why a device went offline, if kind is "lost"
+	ending     endcause.Cause // why a device went offline, if kind is "lost"
 }
 
 func newChange(s *snapshot, causes []cause) Change {
@@ -94,8 +94,8 @@ func renews(e presence.Element, was, is *snapshot) bool {
 // causeOf describes an element that changed between the snapshot was and history entry i.
 func (b *builder) causeOf(e presence.Element, was *snapshot, i int) cause {
 	is := b.history[i]
-	if sourceKind(e.Key) == presence.KindBlock {
-		return b.causeOfBlock(e)
+	if !isSource(e.Key) {
+		return b.causeOfChoice(e)
 	}
 	old, _ := was.record.Get(e.Key)
 	old.Key = e.Key
@@ -140,7 +140,7 @@ func idleCause(e presence.Element, s presence.Session, at *snapshot) cause {
 	return cause{kind: "fade", text: sourceName(e) + " is idle for " + spanText(at.at.Sub(timeOf(s.LastActive)))}
 }
 
-func (b *builder) causeOfBlock(e presence.Element) cause {
+func (b *builder) causeOfChoice(e presence.Element) cause {
 	_, who := e.Key.Split()
 	if u, err := presence.ParseTarget(who, b.User.Tenant); err == nil {
 		who = front.Name(u, b.User.Tenant)

@@ -14,6 +14,8 @@ import (
 	"rollcall/actors/testnet"
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/clusterdata/clusterhistory"
 	"rollcall/persistence/history"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
@@ -164,12 +166,12 @@ func (w *world) connectAt(n *node, id string, device presence.Device, conn actor
 
 func (w *world) try(q Question) (*Report, error) {
 	w.t.Helper()
-	e, err := w.Evidence(w.t.Context(), user, q.Viewer)
+	e, err := clusterdata.Of(w).History.Evidence(w.t.Context(), user, q.Viewer)
 	w.must(err)
 	return build(q, e)
 }
 
-func build(q Question, e *actors.Evidence) (*Report, error) {
+func build(q Question, e *clusterhistory.Evidence) (*Report, error) {
 	q.User, q.Zone, q.NodeName = user, time.UTC, strings.Clone
 	return Build(q, e)
 }

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 
 	"rollcall/gateway/internal/lenientjson"
-	"rollcall/internal/unread"
+	"rollcall/internal/warnings"
 )
 
 // MaxBody is the maximum size of a request body in bytes, both before and after decompression.
@@ -42,9 +42,9 @@ func DecodeJSON(w http.ResponseWriter, r *http.Request, v any) error {
 		return err
 	}
 	unknown, err := Usual.decodeKnown(b, v)
-	unread.Report(w, unknown.Paths()...)
+	warnings.ReportIgnored(w, unknown.Paths()...)
 	if some, ok := v.(interface{ Fields() []string }); ok && err == nil {
-		unread.Report(w, unread.Fields(v, some.Fields())...)
+		warnings.ReportIgnored(w, warnings.IgnoredFields(v, some.Fields())...)
 	}
 	return err
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )

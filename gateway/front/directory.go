@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"rollcall/gateway/auth"
-	"rollcall/internal/claimsync"
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/source/claimsync"
 	"rollcall/limit"
 	"rollcall/messages"
 )

@@ -3,24 +3,25 @@ package front
 import (
 	"context"
 
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
-// ErrErased refuses a connector's publish for a user of whom StillErased is true.
-var ErrErased = &messages.Error{Code: "not_found", Text: "the user has been erased, and has not returned since"}
+// errErased refuses a connector's publish for a user of whom StillErased is true.
+var errErased = &messages.Error{Code: "not_found", Text: "the user has been erased, and has not returned since"}
 
 // StillErased reports whether a user has been erased, and has had neither a directory entry, a calendar link nor a
 // presence since. A connector works from a list that may be older than the erasure, so it must not be the first to store
 // anything about such a user. For an erased user the call may wait for the user's node.
 func (f *Front) StillErased(u presence.UserID) bool {
-	if f.Actors.Tables().ErasedAt(u) == 0 {
+	if clusterdata.Of(f.Actors).Table.ErasedAt(u) == 0 {
 		return false
 	}
-	if _, listed := f.Directory.Of(u.Tenant).Person(u); listed || len(f.Actors.Connectors().Links(u)) > 0 {
+	if _, listed := f.Directory.Of(u.Tenant).Person(u); listed || len(clusterdata.Of(f.Actors).Connectors.Links(u)) > 0 {
 		return false
 	}
 	own, err := f.Actors.Read(context.Background(), u, u)
 	absent := own.State.Availability == presence.Offline || own.State.Availability == presence.PresenceUnknown
-	return err != nil || absent && own.State.LastActive == 0 || f.Actors.Tables().BeingErasedAt(u) != 0
+	return err != nil || absent && own.State.LastActive == 0 || clusterdata.Of(f.Actors).Table.BeingErasedAt(u) != 0
 }

@@ -12,10 +12,11 @@ import (
 	"rollcall/cluster/ratelog"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/internal/applications"
+
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
-	"rollcall/internal/claimsync"
-	"rollcall/internal/directories"
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/directory/source/claimsync"
 	"rollcall/limit"
 	"rollcall/panics"
 	"rollcall/presence"
@@ -25,9 +26,9 @@ import (
 // Config configures a Front. Actors, Verifier, Base, Now, Wheel, Log and Registerer are required.
 type Config struct {
 	Actors     *actors.System
-	Webhooks   *webhooks.Notifier   // if nil, webhook subscriptions are not available
-	Directory  *directories.Service // if nil, every directory is off
-	Usage      *usage.Ledger        // if nil, New creates a ledger that is never collected
+	Webhooks   *webhooks.Notifier // if nil, webhook subscriptions are not available
+	Directory  *dirstore.Service  // if nil, every directory is off
+	Usage      *usage.Ledger      // if nil, New creates a ledger that is never collected
 	Verifier   *auth.Verifier
 	SignIns    *claimsync.Recorder // if nil, claims do not fill the directory
 	Base       string              // the node's public URL, without a trailing slash

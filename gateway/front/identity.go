@@ -12,7 +12,8 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/usage"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -31,7 +32,7 @@ func (f *Front) Authenticate(r *http.Request) (*auth.Identity, error) {
 // Identify verifies a token and returns its identity. The detailed reason for a refusal is logged, and is not sent to
 // the client.
 func (f *Front) Identify(ctx context.Context, raw string) (*auth.Identity, error) {
-	if err := f.Actors.Tables().Await(ctx); err != nil { // the node cannot know whether the token is valid
+	if err := clusterdata.Of(f.Actors).Table.Await(ctx); err != nil { // the node cannot know whether the token is valid
 		return nil, err
 	}
 	id, err := f.Verifier.Verify(ctx, raw)

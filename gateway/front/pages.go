@@ -9,7 +9,7 @@ import (
 	"golang.org/x/net/idna"
 
 	"rollcall/cluster/ratelog"
-	"rollcall/internal/unread"
+	"rollcall/internal/warnings"
 )
 
 // pages is the set of foreign origins that the operator allows, in the form in which browsers send them.
@@ -69,7 +69,7 @@ func (f *Front) Admits(page string) bool {
 // The CORS values of answers to pages of other origins.
 const (
 	pageMethods = "GET, HEAD, POST, PUT, PATCH, DELETE"
-	pageReads   = "ETag, Location, Retry-After, WWW-Authenticate, request-id, client-request-id, " + headerTime + ", " + unread.Header + ", " + unread.UnknownHeader
+	pageReads   = "ETag, Location, Retry-After, WWW-Authenticate, request-id, client-request-id, " + headerTime + ", " + warnings.IgnoredHeader + ", " + warnings.UnknownUsersHeader
 	pageAge     = "7200" // seconds for which a browser may cache a preflight result; Chromium's maximum
 )
 

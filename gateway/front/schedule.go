@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )

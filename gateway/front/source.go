@@ -9,8 +9,8 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/auth"
-	"rollcall/internal/parse"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -128,10 +128,10 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 		return user, actors.Publish{}, err
 	}
 	if m.Op == presence.Put && id.Scopes.Has(auth.ConnectorsWrite) && f.StillErased(user) {
-		return user, actors.Publish{}, ErrErased
+		return user, actors.Publish{}, errErased
 	}
 	if id.Application {
-		s.Warnings = append(s.Warnings, unseen.ListWarnings(s.User)...)
+		s.Warnings = append(s.Warnings, warnings.ListsAsNames(s.User)...)
 	}
 	return user, actors.Publish{Device: device(id, o), Mutations: []presence.Mutation{m}, Received: now}, nil
 }

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"rollcall/gateway/usage"
-	"rollcall/internal/inbound"
+	"rollcall/internal/base/inbound"
 	"rollcall/messages"
 )
 

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
+	"rollcall/internal/node"
 	"rollcall/internal/testkit/nodetest/fromconfig"
 	"rollcall/persistence"
 )
@@ -25,14 +25,14 @@ type Options struct {
 	Limits  front.Limits
 	Origins []string // origins of web pages that may use the node
 	Graph   func(*front.Front) http.Handler
-	Cluster *gateway.ClusterConfig // nil for a standalone node
+	Cluster *node.ClusterConfig // nil for a standalone node
 	Now     func() time.Time
 	Log     *slog.Logger // by default, warnings and errors go to the test's output
 }
 
 // Node is a node under test.
 type Node struct {
-	*gateway.Node
+	*node.Node
 	URL    string // URL of the public listener, such as http://127.0.0.1:8080
 	Admin  string // URL of the admin listener
 	Issuer *devissuer.Issuer
@@ -41,8 +41,8 @@ type Node struct {
 // Start runs a node until the test ends.
 func Start(t testing.TB, o Options) *Node {
 	t.Helper()
-	n := fromconfig.Start(t, gateway.Config{
-		Server: gateway.ServerConfig{Public: fromconfig.Listen(t, cmp.Or(o.Listen, "127.0.0.1:0"))}, Store: persistence.Config{Dir: o.Dir},
+	n := fromconfig.Start(t, node.Config{
+		Server: node.ServerConfig{Public: fromconfig.Listen(t, cmp.Or(o.Listen, "127.0.0.1:0"))}, Store: persistence.Config{Dir: o.Dir},
 		Graph: o.Graph, Limits: o.Limits, Origins: o.Origins, Cluster: o.Cluster, Now: o.Now, Log: o.Log,
 	})
 	return &Node{Node: n.Node, URL: n.URL, Admin: n.Admin, Issuer: n.Issuer}

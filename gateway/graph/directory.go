@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"rollcall/gateway/front"
-	"rollcall/internal/directories"
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/dirstore"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -81,7 +81,7 @@ func (r directoryRoute) serve(a *API, c *call) (_ answer, err error) {
 	if d.shared && errors.Is(err, directory.ErrTooCostly) {
 		err = errBatchTooCostly
 	}
-	return ans, directories.ClientError(err)
+	return ans, dirstore.ClientError(err)
 }
 
 // listed returns the directory from which lists of people are served. In development mode it holds the demo users until

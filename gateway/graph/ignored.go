@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rollcall/gateway/front"
-	"rollcall/internal/unread"
+	"rollcall/internal/warnings"
 )
 
 // maxIgnored is the maximum number of names that a response lists as ignored.
@@ -33,7 +33,7 @@ func (c *call) withIgnored(ans answer) answer {
 	if ans.header == nil {
 		ans.header = map[string]string{}
 	}
-	ans.header[unread.Header] = strings.Join(c.ignored, ", ")
+	ans.header[warnings.IgnoredHeader] = strings.Join(c.ignored, ", ")
 	return ans
 }
 
@@ -51,6 +51,6 @@ func (ans answer) withUnknown(names []string) answer {
 	if ans.header == nil {
 		ans.header = map[string]string{}
 	}
-	ans.header[unread.UnknownHeader] = unread.HeaderValue(names)
+	ans.header[warnings.UnknownUsersHeader] = warnings.HeaderValue(names)
 	return ans
 }

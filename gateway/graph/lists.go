@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rollcall/gateway/graph/internal/odata"
+	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
-	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
 )

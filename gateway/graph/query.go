@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"rollcall/gateway/graph/internal/odata"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/presence"
 )
 

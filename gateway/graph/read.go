@@ -13,9 +13,9 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph/internal/odata"
+	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
-	"rollcall/internal/parse"
-	"rollcall/internal/unseen"
+	"rollcall/internal/warnings"
 	"rollcall/presence"
 )
 
@@ -116,7 +116,7 @@ func (a *API) getPresence(c *call) (answer, error) {
 	if c.me() {
 		id, _ = u.GUID()
 	}
-	names := unseen.Names(c, a.front.Actors, c.caller, []string{id}, s)
+	names := warnings.UnknownNames(c, a.front.Actors, c.caller, []string{id}, s)
 	if names[u] != "" {
 		s = unknown
 	}
@@ -178,7 +178,7 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	if err != nil {
 		return answer{}, a.front.Actor(err)
 	}
-	names := unseen.Names(c, a.front.Actors, c.caller, ids, found...)
+	names := warnings.UnknownNames(c, a.front.Actors, c.caller, ids, found...)
 	value := make([]any, len(ids))
 	for i, id := range ids {
 		s := unknown

@@ -10,8 +10,8 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
-	"rollcall/internal/parse"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -34,7 +34,7 @@ func (a *API) publish(c *call, ok int, s front.Source, adjust ...func(*actors.Pu
 		f(&p)
 	}
 	usage.From(c).Published(u)
-	unknown := unseen.List(c, a.front.Actors, c.caller, c.id) // check first, because the publish makes the user known
+	unknown := warnings.UnknownList(c, a.front.Actors, c.caller, c.id) // check first, because the publish makes the user known
 	_, err = a.front.Actors.Publish(c, u, p)
 	return answer{status: ok}.withUnknown(unknown), a.front.Actor(err)
 }

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"time"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 )
 
 // maxDateTime is the maximum length of a dateTime string, in bytes.

@@ -13,7 +13,7 @@ import (
 	"rollcall/changefeed"
 	"rollcall/gateway/front"
 	"rollcall/gateway/internal/apispec"
-	"rollcall/gateway/internal/tickets"
+
 	"rollcall/gateway/wsconn"
 	"rollcall/messages"
 )
@@ -25,7 +25,7 @@ type API struct {
 	sockets *wsconn.Config
 	mux     *http.ServeMux
 	closes  closes
-	tickets *tickets.Office
+	tickets *ticketOffice
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
@@ -43,7 +43,7 @@ type API struct {
 func New(f *front.Front, feed *changefeed.Server) *API {
 	a := &API{front: f, feed: feed, mux: http.NewServeMux(), open: make(map[connection]arrival)}
 	a.closes = newCloses(f.Registerer)
-	a.tickets = tickets.New(f.Actors.Cluster(), f.Now)
+	a.tickets = newTicketOffice(f.Actors.Cluster(), f.Now)
 	f.Actors.ServeTickets(a.tickets.Serve)
 	f.Actors.UseDirectory(f.Directory.Of)
 	a.ctx, a.cancel = context.WithCancel(context.Background())

@@ -14,9 +14,9 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
-	"rollcall/internal/parse"
-	"rollcall/internal/unread"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
+
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -147,8 +147,8 @@ func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identit
 		}
 		wanted[u] = names[u]
 	}
-	if unknown := unseen.List(r.Context(), a.front.Actors, id, list...); len(unknown) > 0 {
-		w.Header().Set(unread.UnknownHeader, unread.HeaderValue(unknown))
+	if unknown := warnings.UnknownList(r.Context(), a.front.Actors, id, list...); len(unknown) > 0 {
+		w.Header().Set(warnings.UnknownUsersHeader, warnings.HeaderValue(unknown))
 	}
 	return wanted, nil
 }

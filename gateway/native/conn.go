@@ -14,7 +14,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
-	"rollcall/internal/ending"
+	"rollcall/internal/base/endcause"
 	"rollcall/messages"
 )
 
@@ -142,7 +142,7 @@ func (s *stream) warn(write func(build func(b []byte) []byte)) {
 }
 
 func (s *stream) expired() {
-	s.endsBecause(ending.TokenExpired)
+	s.endsBecause(endcause.TokenExpired)
 	s.ws.Close(messages.CloseToken, auth.ErrExpired.Code)
 }
 

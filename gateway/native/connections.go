@@ -14,7 +14,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/ending"
+	"rollcall/internal/base/endcause"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -34,7 +34,7 @@ const closedByOperator = "closed_by_operator"
 // connection is a WebSocket, an event stream or a change feed. Its methods do not block.
 type connection interface {
 	// endsBecause records the cause of the end that follows.
-	endsBecause(ending.Cause)
+	endsBecause(endcause.Cause)
 	// goAway closes the connection and tells the client to reconnect.
 	goAway(h actors.Hint)
 	// expel ends the connection with a close code.
@@ -74,7 +74,7 @@ type Connection struct {
 // Close ends the connection. If reconnect is false, the client is told not to reconnect.
 func (c *Connection) Close(reconnect bool) {
 	defer c.api.unlist(c.conn)
-	c.conn.endsBecause(ending.Disconnected)
+	c.conn.endsBecause(endcause.Disconnected)
 	if reconnect {
 		c.conn.goAway(actors.Hint{Delay: rand.N(leastSpread)})
 		return
@@ -134,9 +134,9 @@ func (a *API) endIfRevoked(c connection) bool {
 	case a.front.Verifier.Revoked(id) == nil:
 		return false
 	case a.front.Verifier.Deactivated(id):
-		c.endsBecause(ending.Deactivated)
+		c.endsBecause(endcause.Deactivated)
 	default:
-		c.endsBecause(ending.Revoked)
+		c.endsBecause(endcause.Revoked)
 	}
 	a.noteRevoked(c, id)
 	c.expel(messages.CloseToken, auth.ErrRevoked.Code)
@@ -209,7 +209,7 @@ type feedReader struct {
 	cancel context.CancelCauseFunc
 }
 
-func (f *feedReader) endsBecause(ending.Cause) {} // a change feed has no session whose end could be explained
+func (f *feedReader) endsBecause(endcause.Cause) {} // a change feed has no session whose end could be explained
 
 func (f *feedReader) goAway(actors.Hint) { f.cancel(nil) }
 

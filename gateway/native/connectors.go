@@ -8,9 +8,10 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/connectorstore"
-	"rollcall/internal/parse"
-	"rollcall/internal/unread"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/replicated/connectorstore"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -25,7 +26,7 @@ type connectorRoutes struct {
 type connectorHandler func(http.ResponseWriter, *http.Request, *auth.Identity) (any, error)
 
 func routeConnectors(mux *http.ServeMux, f *front.Front) {
-	a := &connectorRoutes{f, f.Actors.Connectors()}
+	a := &connectorRoutes{f, clusterdata.Of(f.Actors).Connectors}
 	const readOwn = auth.PresenceRead | auth.PresenceReadAll | auth.PresenceReadWrite
 	mux.HandleFunc("GET /v1/me/calendar-links", a.forUser(readOwn, a.ownLinks))
 	mux.HandleFunc("POST /v1/me/calendar-links", a.forUser(auth.PresenceReadWrite, a.addLink))
@@ -134,7 +135,7 @@ func (a *connectorRoutes) report(w http.ResponseWriter, r *http.Request, id *aut
 	if err := bounds.DecodeOptional(w, r, &report); err != nil {
 		return nil, err
 	}
-	unread.Report(w, ignored...)
+	warnings.ReportIgnored(w, ignored...)
 	for i, p := range report.Problems {
 		if p.User == "" {
 			continue

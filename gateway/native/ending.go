@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"rollcall/gateway/wsconn"
-	"rollcall/internal/ending"
+	"rollcall/internal/base/endcause"
 	"rollcall/messages"
 )
 
@@ -13,34 +13,34 @@ import (
 type endNote struct{ cause atomic.Uint32 }
 
 // endsBecause records the cause, unless there is one already. Call it before the connection is closed.
-func (n *endNote) endsBecause(c ending.Cause) { n.cause.CompareAndSwap(0, uint32(c)) }
+func (n *endNote) endsBecause(c endcause.Cause) { n.cause.CompareAndSwap(0, uint32(c)) }
 
 // causeOr returns the recorded cause, or else fallback.
-func (n *endNote) causeOr(fallback ending.Cause) ending.Cause {
+func (n *endNote) causeOr(fallback endcause.Cause) endcause.Cause {
 	n.endsBecause(fallback)
-	return ending.FromWire(n.cause.Load())
+	return endcause.FromWire(n.cause.Load())
 }
 
 // causeOfClose derives a cause from the way in which a WebSocket ended.
-func causeOfClose(why error) ending.Cause {
+func causeOfClose(why error) endcause.Cause {
 	end, ok := errors.AsType[*wsconn.CloseError](why)
 	switch {
 	case !ok:
-		return ending.Unknown
+		return endcause.Unknown
 	case end.ByPeer:
-		return ending.Closed
+		return endcause.Closed
 	}
 	switch end.Code {
 	case wsconn.CodeAbnormal:
-		return ending.Dropped
+		return endcause.Dropped
 	case wsconn.CodeInternal:
-		return ending.Unknown
+		return endcause.Unknown
 	case wsconn.CodeGoingAway, messages.CloseGoingAway:
-		return ending.NodeShutdown
+		return endcause.NodeShutdown
 	case messages.CloseSlow:
-		return ending.Slow
+		return endcause.Slow
 	case messages.CloseForbidden:
-		return ending.TokenForbidden
+		return endcause.TokenForbidden
 	}
-	return ending.Refused
+	return endcause.Refused
 }

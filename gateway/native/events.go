@@ -12,12 +12,13 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/gateway/internal/tickets"
+
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
-	"rollcall/internal/ending"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -32,12 +33,12 @@ type events struct {
 	key     actors.EndpointKey
 	id      *auth.Identity
 	names   *userNames
-	session string       // prefix of the event ids; set by Welcome
-	lastSeq uint64       // batch number from the request's Last-Event-ID header
-	lease   lease        // tracks the token's expiry only after Welcome, since no notice may precede the welcome
-	ticket  *tickets.Use // the ticket that opened the stream; nil if a token did
-	own     *watching    // nil if the client sends its watches and acknowledgements as separate requests
-	brief   bool         // the client named no endpoint, so its endpoint ends with the stream
+	session string     // prefix of the event ids; set by Welcome
+	lastSeq uint64     // batch number from the request's Last-Event-ID header
+	lease   lease      // tracks the token's expiry only after Welcome, since no notice may precede the welcome
+	ticket  *ticketUse // the ticket that opened the stream; nil if a token did
+	own     *watching  // nil if the client sends its watches and acknowledgements as separate requests
+	brief   bool       // the client named no endpoint, so its endpoint ends with the stream
 	device  presence.Device
 	write   order.Write // orders the request's watch list among other writes to the endpoint
 	endNote
@@ -124,7 +125,7 @@ func (e *events) authenticate(r *http.Request, ticket, last string) (err error) 
 		}
 		return readsOthers(e.id)
 	}
-	if err := f.Actors.Tables().Await(r.Context()); err != nil { // the node may know neither the issuer nor a revocation
+	if err := clusterdata.Of(f.Actors).Table.Await(r.Context()); err != nil { // the node may know neither the issuer nor a revocation
 		return err
 	}
 	redeem := e.api.tickets.Claim
@@ -166,7 +167,7 @@ func (e *events) serve(attach actors.Attach) {
 	}
 	<-e.out.Done()
 	if link != nil && !(e.brief && link.Bye(0) == nil) {
-		link.ClosedBecause(e.causeOr(ending.Dropped)) // an event stream has no close frame
+		link.ClosedBecause(e.causeOr(endcause.Dropped)) // an event stream has no close frame
 	}
 }
 
@@ -189,7 +190,7 @@ func (e *events) event(name, id string, data []byte) {
 	}, e.out.Queue)
 	if err != nil {
 		if errors.Is(err, wsconn.ErrSlow) {
-			e.endsBecause(ending.Slow)
+			e.endsBecause(endcause.Slow)
 		}
 		e.out.Close()
 	}
@@ -266,7 +267,7 @@ func (e *events) end(code uint16, text string) {
 }
 
 func (e *events) goAway(h actors.Hint) {
-	e.endsBecause(ending.NodeShutdown)
+	e.endsBecause(endcause.NodeShutdown)
 	e.Move(h)
 	e.Close(actors.CloseGoingAway)
 }
@@ -279,7 +280,7 @@ func (e *events) expiring(d time.Duration) {
 }
 
 func (e *events) expired() {
-	e.endsBecause(ending.TokenExpired)
+	e.endsBecause(endcause.TokenExpired)
 	e.end(messages.CloseToken, auth.ErrExpired.Code)
 }
 
@@ -301,5 +302,5 @@ func (a *API) serveTicket(w http.ResponseWriter, r *http.Request) {
 		Ticket  string `json:"ticket"`
 		URL     string `json:"url"`
 		ValidMS int64  `json:"validMs"`
-	}{text, a.front.Base + "/v1/events?ticket=" + text, tickets.Life.Milliseconds()})
+	}{text, a.front.Base + "/v1/events?ticket=" + text, ticketLife.Milliseconds()})
 }

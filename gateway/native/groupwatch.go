@@ -9,7 +9,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
-	"rollcall/internal/tally"
+	"rollcall/internal/directory/groupcount"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -29,11 +29,11 @@ func groupFieldsOf(m *messages.WatchGroup) groupFields {
 }
 
 func (g *groupFields) request() (r actors.GroupRequest, err error) {
-	r = actors.GroupRequest{Name: g.Watch, Group: g.Group, Window: tally.Window{Offset: g.Offset, Size: g.Size}}
-	if r.Window.Availability, err = parseFilter("availabilities", g.Availabilities, tally.Availabilities, presence.ParseAvailability); err != nil {
+	r = actors.GroupRequest{Name: g.Watch, Group: g.Group, Window: groupcount.Window{Offset: g.Offset, Size: g.Size}}
+	if r.Window.Availability, err = parseFilter("availabilities", g.Availabilities, groupcount.Availabilities, presence.ParseAvailability); err != nil {
 		return r, err
 	}
-	r.Window.Location, err = parseFilter("locations", g.Locations, tally.Locations, presence.ParseLocationType)
+	r.Window.Location, err = parseFilter("locations", g.Locations, groupcount.Locations, presence.ParseLocationType)
 	return r, err
 }
 

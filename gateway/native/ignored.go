@@ -7,8 +7,8 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/wsconn"
-	"rollcall/internal/unread"
-	"rollcall/internal/unseen"
+	"rollcall/internal/warnings"
+
 	"rollcall/messages"
 )
 
@@ -17,28 +17,28 @@ import (
 var routeReads = map[string][]string{
 	"GET /v1/stream":      {"client"},
 	"GET /v1/events":      {"client", "ticket", "endpoint", "device", "watch..."},
-	"POST /v1/publish":    {unread.Body},
-	"POST /v1/watch":      {unread.Body},
-	"POST /trouter/":      {unread.Body},
+	"POST /v1/publish":    {warnings.Body},
+	"POST /v1/watch":      {warnings.Body},
+	"POST /trouter/":      {warnings.Body},
 	"GET /v1/presence":    {"user...", "times"},
-	"POST /v1/presence":   {"times", unread.Body},
-	"POST /v1/ids":        {unread.Body},
-	"PUT /v1/me/settings": {unread.Body},
-	"POST /v1/me/keys":    {unread.Body},
+	"POST /v1/presence":   {"times", warnings.Body},
+	"POST /v1/ids":        {warnings.Body},
+	"PUT /v1/me/settings": {warnings.Body},
+	"POST /v1/me/keys":    {warnings.Body},
 	"GET /v1/changes":     {"client", "after", "follow", "checkpoints", "user..."},
-	"POST /v1/changes":    {"client", "after", "follow", "checkpoints", unread.Body},
+	"POST /v1/changes":    {"client", "after", "follow", "checkpoints", warnings.Body},
 
 	"GET /v1/people":              {"q", "group", "cursor", "limit", "user..."},
 	"GET /v1/people/{user}/photo": {"v"},
 	"GET /v1/groups":              {"q", "cursor", "limit"},
 	"GET /v1/groups/{id}/members": {"q", "cursor", "limit"},
 
-	"PUT /v1/me/working-hours": {unread.Body},
-	"PUT /v1/me/plans/{id}":    {unread.Body},
+	"PUT /v1/me/working-hours": {warnings.Body},
+	"PUT /v1/me/plans/{id}":    {warnings.Body},
 
-	"POST /v1/me/calendar-links": {unread.Body},
+	"POST /v1/me/calendar-links": {warnings.Body},
 	"GET /v1/calendar-links":     {"known..."},
-	"PUT /v1/connectors/{name}":  {unread.Body},
+	"PUT /v1/connectors/{name}":  {warnings.Body},
 }
 
 // reportIgnored sets a response header that lists the parts of the request that the route ignores. It rejects a
@@ -51,11 +51,11 @@ func (a *API) reportIgnored(w http.ResponseWriter, r *http.Request) error {
 	if route == "" {
 		return nil
 	}
-	ignored, err := unread.Parts(r, routeReads[route]...)
+	ignored, err := warnings.IgnoredParts(r, routeReads[route]...)
 	if err != nil {
 		return messages.ErrBadRequest.With("the query is malformed: write a percent sign as %25")
 	}
-	unread.Report(w, ignored...)
+	warnings.ReportIgnored(w, ignored...)
 	return nil
 }
 
@@ -72,7 +72,7 @@ type remarks struct {
 // remarksOn returns the ignored parts of a request, and the names among users that the service has never seen. Call it
 // after the body has been decoded.
 func (a *API) remarksOn(w http.ResponseWriter, r *http.Request, id *auth.Identity, users ...string) remarks {
-	return remarks{Ignored: unread.Reported(w), Unknown: unseen.List(r.Context(), a.front.Actors, id, users...)}
+	return remarks{Ignored: warnings.ReportedIgnored(w), Unknown: warnings.UnknownList(r.Context(), a.front.Actors, id, users...)}
 }
 
 // appendTo adds the remarks to the JSON object at the end of b. It leaves a binary frame unchanged.
@@ -128,5 +128,5 @@ func (s *stream) noteIgnored(f *frame) {
 	case id == 0:
 		return
 	}
-	s.remarks.add(id, remarks{Ignored: unread.Clip(append(f.Ignored(), unread.Fields(f, f.Fields())...))})
+	s.remarks.add(id, remarks{Ignored: warnings.Clip(append(f.Ignored(), warnings.IgnoredFields(f, f.Fields())...))})
 }

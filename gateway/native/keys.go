@@ -8,8 +8,9 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/apikey"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/replicated/apikey"
 	"rollcall/messages"
 )
 
@@ -48,7 +49,7 @@ func (a *meRoutes) serveKeys(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	keys := []personalKey{}
-	for _, key := range a.front.Actors.Keys().Of(id.User) {
+	for _, key := range clusterdata.Of(a.front.Actors).Keys.Of(id.User) {
 		if key.Valid(a.front.Now()) {
 			keys = append(keys, describeKey(key))
 		}
@@ -68,7 +69,7 @@ func (a *meRoutes) serveNewKey(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := requestContext(r)
 	defer cancel()
-	key, secret, err := a.front.Actors.Keys().Create(ctx, spec)
+	key, secret, err := clusterdata.Of(a.front.Actors).Keys.Create(ctx, spec)
 	if err != nil {
 		front.WriteError(w, a.front.Actor(err))
 		return
@@ -116,7 +117,7 @@ func (a *meRoutes) serveKeyRevocation(w http.ResponseWriter, r *http.Request) {
 		front.WriteError(w, err)
 		return
 	}
-	keys := a.front.Actors.Keys()
+	keys := clusterdata.Of(a.front.Actors).Keys
 	key := keys.Find(r.PathValue("id"))
 	if key == nil || key.Holder() != id.User {
 		front.WriteError(w, front.ErrNotFound.With("the user has no key with this id"))

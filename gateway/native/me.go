@@ -7,8 +7,8 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/parse"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -77,14 +77,14 @@ func (a *meRoutes) serveBlock(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	name := front.UserNames(id, []string{r.PathValue("user")})[u]
-	if name == "" || !a.mayLookUp(id, u) || len(unseen.List(r.Context(), a.front.Actors, id, parse.List(r.PathValue("user"))...)) == 0 {
+	if name == "" || !a.mayLookUp(id, u) || len(warnings.UnknownList(r.Context(), a.front.Actors, id, parse.List(r.PathValue("user"))...)) == 0 {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
 	front.WriteJSON(w, http.StatusOK, struct {
 		Unknown []string `json:"unknown"`
 		Warning string   `json:"warning"`
-	}{[]string{name}, unseen.Warning(name)})
+	}{[]string{name}, warnings.UnknownUser(name)})
 }
 
 // mayLookUp reports whether the caller could read the user's presence now, and counts that as a read.

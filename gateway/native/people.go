@@ -12,10 +12,10 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/directories"
 	"rollcall/internal/directory"
-	"rollcall/internal/directory/wire"
-	"rollcall/internal/parse"
+	"rollcall/internal/directory/dirstore"
+
+	"rollcall/internal/base/parse"
 	"rollcall/messages"
 )
 
@@ -100,7 +100,7 @@ func (r *directoryRequest) me() (me, error) {
 	p, stored := r.front.OwnEntry(r.id, r.Request)
 	return me{
 		User: r.id.User.MRI, Tenant: r.id.Tenant.String(), UserName: r.id.UserName,
-		Directory: r.directory.Enabled(), Listed: stored, Person: wire.Person(p), Groups: r.groupsOf(&p),
+		Directory: r.directory.Enabled(), Listed: stored, Person: directory.PersonJSON(p), Groups: r.groupsOf(&p),
 	}, nil
 }
 
@@ -109,7 +109,7 @@ func (r *directoryRequest) groupsOf(p *directory.Person) []messages.GroupJSON {
 	if r.admit() != nil {
 		return []messages.GroupJSON{}
 	}
-	return convert(r.directory.GroupsOf(p.User), wire.Group)
+	return convert(r.directory.GroupsOf(p.User), directory.GroupJSON)
 }
 
 func convert[From, To any](list []From, f func(From) To) []To {
@@ -175,11 +175,11 @@ func (r *directoryRequest) search(group string) (none listPage[messages.PersonJS
 	page, err := r.directory.People(directory.Query{
 		Text: q.Get("q"), Group: group, Cursor: q.Get("cursor"), Limit: size, Count: true, Budget: directory.NewBudget(r.Context()),
 	})
-	form := wire.Person
+	form := directory.PersonJSON
 	if r.id.Application {
-		form = wire.PersonWithAccount
+		form = directory.PersonJSONWithAccount
 	}
-	return listPage[messages.PersonJSON]{convert(page.Items, form), page.Total, page.Next}, directories.ClientError(err)
+	return listPage[messages.PersonJSON]{convert(page.Items, form), page.Total, page.Next}, dirstore.ClientError(err)
 }
 
 // lookUp returns the people whom the query names, in its order and without the unknown ones.
@@ -197,7 +197,7 @@ func (r *directoryRequest) lookUp(q url.Values) (page listPage[messages.PersonJS
 	page.Items = []messages.PersonJSON{}
 	for _, text := range users {
 		if p, name, ok := r.find(text); ok {
-			item := wire.Person(p)
+			item := directory.PersonJSON(p)
 			item.UserName = name
 			page.Items = append(page.Items, item)
 		}
@@ -240,7 +240,7 @@ func (r *directoryRequest) person() (personWithGroups, error) {
 	if err != nil {
 		return personWithGroups{}, err
 	}
-	out := personWithGroups{wire.Person(p), r.groupsOf(&p)}
+	out := personWithGroups{directory.PersonJSON(p), r.groupsOf(&p)}
 	out.UserName = name
 	return out, nil
 }
@@ -283,12 +283,12 @@ func (r *directoryRequest) groups() (none listPage[messages.GroupJSON], err erro
 	page, err := r.directory.Groups(directory.GroupQuery{
 		Text: q.Get("q"), Cursor: q.Get("cursor"), Limit: size, Count: true, Budget: directory.NewBudget(r.Context()),
 	})
-	return listPage[messages.GroupJSON]{convert(page.Items, wire.Group), page.Total, page.Next}, directories.ClientError(err)
+	return listPage[messages.GroupJSON]{convert(page.Items, directory.GroupJSON), page.Total, page.Next}, dirstore.ClientError(err)
 }
 
 func (r *directoryRequest) group() (messages.GroupJSON, error) {
 	g, err := r.findGroup(r.PathValue("id"))
-	return wire.Group(g), err
+	return directory.GroupJSON(g), err
 }
 
 func (r *directoryRequest) findGroup(id string) (g directory.Group, err error) {

@@ -6,8 +6,8 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/parse"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -60,7 +60,7 @@ func (a *API) read(w http.ResponseWriter, r *http.Request) ([]readItem, error) {
 	if err != nil {
 		return nil, err
 	}
-	names, unknown := front.UserNames(id, list), unseen.Names(ctx, a.front.Actors, id, list, snapshots...)
+	names, unknown := front.UserNames(id, list), warnings.UnknownNames(ctx, a.front.Actors, id, list, snapshots...)
 	items := make([]readItem, len(snapshots))
 	for i, s := range snapshots {
 		items[i] = readItem{

@@ -15,12 +15,12 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
-	"rollcall/internal/ending"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
-	"rollcall/internal/parse"
-	"rollcall/internal/unread"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
+
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -74,7 +74,7 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s := &stream{api: a, ws: ws, slot: slot, opened: opened, greeted: greeted}
-	s.remarks.add(welcomeID, remarks{Ignored: unread.Reported(w)})
+	s.remarks.add(welcomeID, remarks{Ignored: warnings.ReportedIgnored(w)})
 	a.front.InitMeter(&s.meter, r)
 	s.codec = codecOf(ws.Subprotocol(), &s.names)
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
@@ -229,7 +229,7 @@ func (s *stream) unknownNames(f *frame, list ...string) []string {
 	if f.ID == 0 {
 		return nil
 	}
-	return unseen.List(s.api.ctx, s.api.front.Actors, s.lease.identity(), list...)
+	return warnings.UnknownList(s.api.ctx, s.api.front.Actors, s.lease.identity(), list...)
 }
 
 // addressedUsers returns the ids of the listed mail addresses. It returns nil if f gets no answer.
@@ -439,7 +439,7 @@ func (s *stream) stamp(f *frame) (order.Write, error) {
 	}
 	w, err := s.api.front.Actors.NewWrite(r)
 	if err == actors.ErrStalled { //nolint:errorlint // errors.Is compares only the codes
-		s.endsBecause(ending.NodePaused)
+		s.endsBecause(endcause.NodePaused)
 		s.goAway(actors.Hint{Delay: rand.N(leastSpread)})
 		err = &wsconn.CloseError{Code: messages.CloseGoingAway, Reason: messages.ErrClosing.Code}
 	}

@@ -15,8 +15,8 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/parse"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -42,7 +42,7 @@ func (a *API) serveIDs(w http.ResponseWriter, r *http.Request) {
 }
 
 // ids treats each entry as one user and does not split it at commas, since a name may contain one.
-func (a *API) ids(w http.ResponseWriter, r *http.Request) (items []namedUser, warnings []string, err error) {
+func (a *API) ids(w http.ResponseWriter, r *http.Request) (items []namedUser, hints []string, err error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
 		return nil, nil, err
@@ -62,7 +62,7 @@ func (a *API) ids(w http.ResponseWriter, r *http.Request) (items []namedUser, wa
 		return nil, nil, err
 	}
 	items, err = namedUsers(id, body.Users)
-	return items, unseen.ListWarnings(body.Users...), err
+	return items, warnings.ListsAsNames(body.Users...), err
 }
 
 // namedUsers returns an item for each text. Its error describes the first invalid text and lists all of them.

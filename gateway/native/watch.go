@@ -12,9 +12,9 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/order"
-	"rollcall/internal/parse"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/order"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/trouter"
@@ -183,7 +183,7 @@ func (a *API) newWatching(id *auth.Identity, named []string) (*watching, error) 
 	if err != nil {
 		return nil, err
 	}
-	said := remarks{Unknown: unseen.List(a.ctx, a.front.Actors, id, named...), IDs: front.AddressedUsers(id, named)}
+	said := remarks{Unknown: warnings.UnknownList(a.ctx, a.front.Actors, id, named...), IDs: front.AddressedUsers(id, named)}
 	return &watching{users: users, remarks: said, wrote: make(chan struct{}, 1)}, nil
 }
 

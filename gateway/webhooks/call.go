@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"rollcall/internal/outbound"
+	"rollcall/internal/base/outbound"
 )
 
 const (

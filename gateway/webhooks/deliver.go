@@ -10,7 +10,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/usage"
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/presence"
 	"rollcall/trouter"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"rollcall/actors"
-	"rollcall/internal/outbound"
+	"rollcall/internal/base/outbound"
 )
 
 const (

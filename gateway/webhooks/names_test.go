@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth"
+	product "rollcall/internal/node"
 )
 
 func TestNotificationsIncludeTheSubscribedUserName(t *testing.T) {
 	t.Parallel()
 	n, r := start(t, ""), newReceiver(t)
-	named := auth.Config{Keys: n.Issuer.Keys(), Audience: gateway.Audience, Mappings: map[string]auth.Mapping{}}
+	named := auth.Config{Keys: n.Issuer.Keys(), Audience: product.Audience, Mappings: map[string]auth.Mapping{}}
 	for issuer := range named.Keys {
 		named.Mappings[issuer] = auth.Mapping{UserClaim: "name"}
 	}

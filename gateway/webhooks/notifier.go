@@ -11,7 +11,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/usage"
-	"rollcall/internal/outbound"
+	"rollcall/internal/base/outbound"
 	"rollcall/panics"
 	"rollcall/presence"
 )

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -28,9 +29,9 @@ func (n *Notifier) revoked(s *actors.HostedSubscription) bool {
 	stored, maker := subscriptionOf(s), s.Key.User
 	ends := func(u presence.UserID) bool {
 		return n.deactivated != nil && n.deactivated(u) && !n.respelled(u, maker) ||
-			n.actors.Revocations().EndsSubscription(u, stored.Application, time.UnixMilli(s.Stamp.Version.Millis()))
+			clusterdata.Of(n.actors).Revocations.EndsSubscription(u, stored.Application, time.UnixMilli(s.Stamp.Version.Millis()))
 	}
-	if n.actors.Keys().Find(stored.Application).GetRevoked() != 0 {
+	if clusterdata.Of(n.actors).Keys.Find(stored.Application).GetRevoked() != 0 {
 		return true
 	}
 	return ends(maker) || stored.LowerCaseMaker != "" && ends(presence.UserID{Tenant: maker.Tenant, MRI: stored.LowerCaseMaker})

@@ -8,7 +8,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/usage"
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/presence"
 	"rollcall/trouter"
 )

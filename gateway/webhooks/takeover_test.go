@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/admin"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest"
 )
@@ -69,7 +70,7 @@ func (n *node) get(path string) string {
 func (n *node) owns(login string, members int) bool {
 	n.t.Helper()
 	of := devissuer.HomeTenant.String() + "/" + gatewaytest.MRI(n.t, login)
-	var r gateway.ClusterReport
+	var r admin.ClusterReport
 	if err := json.Unmarshal([]byte(n.get("/admin/v1/cluster?of="+url.QueryEscape(of))), &r); err != nil {
 		n.t.Fatal(err)
 	}
@@ -85,7 +86,7 @@ func (n *node) tells() bool {
 func pairWithOwner(t *testing.T) (old, next *node) {
 	t.Helper()
 	member := func(join ...string) *node {
-		return startWith(t, gatewaytest.Options{Cluster: &gateway.ClusterConfig{Name: "webhooks", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
+		return startWith(t, gatewaytest.Options{Cluster: &product.ClusterConfig{Name: "webhooks", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}})
 	}
 	old = member()
 	m, _ := old.Membership()

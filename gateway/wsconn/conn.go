@@ -11,7 +11,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"rollcall/internal/inbound"
+	"rollcall/internal/base/inbound"
 )
 
 // Conn is the server side of a WebSocket connection. Its methods may be called from any goroutine at any time,

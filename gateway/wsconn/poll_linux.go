@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rollcall/internal/rawsocket"
+	"rollcall/internal/base/rawsocket"
 )
 
 // pollable returns the descriptor of a plain socket, or nil if nc has none. A tls.Conn has none, because its bytes must

@@ -15,7 +15,7 @@ import (
 	"rollcall/cluster/ratelog"
 	"rollcall/gateway/front"
 	"rollcall/internal/admin/roles"
-	"rollcall/internal/admin/sender"
+
 	"rollcall/messages"
 )
 
@@ -112,11 +112,11 @@ func whoami(w http.ResponseWriter, r *http.Request) {
 func admitOperator(r *http.Request, route string, tokens []string, machine string) (roles.Caller, error) {
 	needed := roles.Needed(route)
 	switch {
-	case sender.Webhook(r):
+	case fromWebhook(r):
 		return roles.Caller{}, errAdminWebhook
 	case route == "", needed == roles.Anyone:
 		return roles.Caller{}, nil
-	case sender.CrossSite(r) && !sender.OwnPage(r): // refused even with a valid bearer token, because a proxy may have added it
+	case crossSite(r) && !fromOwnPage(r): // refused even with a valid bearer token, because a proxy may have added it
 		return roles.Caller{}, errAdminPage
 	}
 	caller, err := identify(r, route, tokens, machine)
@@ -145,7 +145,7 @@ func (q *query) authorize() error {
 // removed. Without named tokens, a script on loopback may send any token, as released nodes allow.
 func identify(r *http.Request, route string, tokens []string, machine string) (roles.Caller, error) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	bearer, page := strings.EqualFold(scheme, "Bearer"), sender.OwnPage(r)
+	bearer, page := strings.EqualFold(scheme, "Bearer"), fromOwnPage(r)
 	if page && len(tokens) == 0 {
 		return roles.Caller{}, errPageNoTokens
 	}
@@ -158,9 +158,9 @@ func identify(r *http.Request, route string, tokens []string, machine string) (r
 		}
 	}
 	switch local := overLoopback(r); {
-	case sender.Browser(r) && !sender.Navigation(r):
+	case fromBrowser(r) && !isNavigation(r):
 		return roles.Caller{}, errAdminBrowser
-	case local && sender.ForeignHost(r, machine):
+	case local && foreignHost(r, machine):
 		return roles.Caller{}, errAdminHost
 	case local:
 		return roles.Caller{Name: roles.Loopback, Role: roles.Full}, nil

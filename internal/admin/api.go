@@ -26,11 +26,12 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/native"
-	"rollcall/internal/admin/backups"
-	"rollcall/internal/health/monitor"
-	"rollcall/internal/ldapsync"
-	"rollcall/internal/parse"
-	"rollcall/internal/unread"
+
+	"rollcall/internal/admin/health/monitor"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/directory/source/ldapsync"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/web"
@@ -42,7 +43,7 @@ type Config struct {
 	Clients  Clients
 	Store    Store
 	Replicas Replicas
-	Backups  *backups.Last
+	Backups  *LastBackup
 	Drain    Drain
 	Registry *prometheus.Registry
 	Panics   *panics.Log
@@ -96,7 +97,7 @@ func New(c Config) *API {
 	}
 	a.names = resolver{f.Verifier, c.Demo, a.hasPresence}
 	c.Registry.MustRegister(a.view)
-	observeConnectors(c.Registry, f.Actors.Connectors())
+	observeConnectors(c.Registry, clusterdata.Of(f.Actors).Connectors)
 	a.surveyor = &surveyor{view: a.view, node: f.Actors.Cluster(), panics: c.Panics}
 	local := &localNode{front: f, actors: f.Actors, clients: c.Clients, now: f.Now, id: c.Member.ID, name: c.Member.Profile.Name}
 	a.backups = newBackupRoutes(a)
@@ -137,7 +138,7 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("POST /admin/v1/forget", accepts(a.forget, "member"))
 	mux.HandleFunc("GET /admin/v1/config", accepts(a.settings))
 	mux.HandleFunc("POST /admin/v1/reload", accepts(a.reload))
-	mux.HandleFunc("POST /admin/v1/token", accepts(a.explainToken, unread.Body))
+	mux.HandleFunc("POST /admin/v1/token", accepts(a.explainToken, warnings.Body))
 	mux.HandleFunc("GET /admin/v1/top", accepts(a.top, "by", "minutes", "limit"))
 	mux.HandleFunc("GET /admin/v1/diagnose", accepts(a.diagnose, "seconds"))
 	mux.HandleFunc("GET /admin/v1/delivery", withQuery(a, a.delivery))

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rollcall/gateway/front"
-	"rollcall/internal/admin/backups"
+
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -28,7 +28,7 @@ type BackupReport struct {
 type backupRoutes struct {
 	api    *API
 	store  *storeRoutes
-	sender *backups.Sender
+	sender *backupSender
 }
 
 func newBackupRoutes(a *API) *backupRoutes {
@@ -36,7 +36,7 @@ func newBackupRoutes(a *API) *backupRoutes {
 		store: a.config.Store, replicas: a.config.Replicas, view: a.view, actors: a.actors, directories: a.front.Directory, log: a.log,
 		id: a.view.ID, cluster: a.view.Cluster,
 	}
-	return &backupRoutes{api: a, store: store, sender: &backups.Sender{
+	return &backupRoutes{api: a, store: store, sender: &backupSender{
 		Panics: a.config.Panics,
 		Reserve: func() (func(), error) {
 			if !store.busy.CompareAndSwap(false, true) {
@@ -115,7 +115,7 @@ func (b *backupRoutes) part(w http.ResponseWriter, r *http.Request) {
 		front.WriteError(w, err)
 		return
 	}
-	request := &backups.Request{Transfer: rand.Text(), Part: head.Part, Of: head.Of}
+	request := &chunkRequest{Transfer: rand.Text(), Part: head.Part, Of: head.Of}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	if err = b.relay(r.Context(), newStream(w), member, request); err == nil {
@@ -123,7 +123,7 @@ func (b *backupRoutes) part(w http.ResponseWriter, r *http.Request) {
 	}
 	request.Cancel = true
 	// If this request fails too, the member ends the transfer after its idle timeout.
-	_, _ = askNode[backups.Chunk](context.WithoutCancel(r.Context()), b.api.surveyor, member, "backup-chunk", request)
+	_, _ = askNode[backupChunk](context.WithoutCancel(r.Context()), b.api.surveyor, member, "backup-chunk", request)
 	if request.Offset == 0 {
 		front.WriteError(w, b.api.front.Actor(err))
 		return
@@ -133,10 +133,10 @@ func (b *backupRoutes) part(w http.ResponseWriter, r *http.Request) {
 }
 
 // relay copies a member's part to out, and advances the request's offset by the bytes that it has received.
-func (b *backupRoutes) relay(ctx context.Context, out io.Writer, member string, request *backups.Request) error {
+func (b *backupRoutes) relay(ctx context.Context, out io.Writer, member string, request *chunkRequest) error {
 	for {
 		chunkCtx, cancel := context.WithTimeout(ctx, streamWrite)
-		chunk, err := askNode[backups.Chunk](chunkCtx, b.api.surveyor, member, "backup-chunk", request)
+		chunk, err := askNode[backupChunk](chunkCtx, b.api.surveyor, member, "backup-chunk", request)
 		cancel()
 		if err != nil {
 			return err

@@ -14,7 +14,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/front"
 	"rollcall/gateway/native"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/presence"
 )
 

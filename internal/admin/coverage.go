@@ -4,7 +4,8 @@ import (
 	"context"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
+	"rollcall/internal/clusterdata"
 	"rollcall/persistence"
 	"rollcall/shard"
 )
@@ -26,7 +27,7 @@ const (
 func (s *storeRoutes) coverage(ctx context.Context) *persistence.BackupCoverage {
 	brief, cancel := context.WithTimeout(ctx, settleWait)
 	defer cancel()
-	table := s.actors.Tables()
+	table := clusterdata.Of(s.actors).Table
 	if table.Ready() == nil {
 		_, _ = table.CatchUp(brief) // what a silent member has acknowledged is on another disk too
 	}

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"rollcall/gateway/front"
-	"rollcall/internal/directories"
+	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
-	"rollcall/internal/directory/csvfile"
-	"rollcall/internal/directory/intake"
-	"rollcall/internal/parse"
-	"rollcall/internal/unread"
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/directory/source/csvfile"
+	"rollcall/internal/directory/source/intake"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -169,7 +169,7 @@ func (a *directoryRoutes) runImport(ctx context.Context, r *importRequest, data 
 	} else if errors.As(err, new(*directory.Error)) || errors.Is(err, directory.ErrLimit) && planned != nil {
 		return report, a.refuseFile(ctx, r, file, report, planned.Locate(err))
 	} else if err != nil {
-		return report, directories.ClientError(err)
+		return report, dirstore.ClientError(err)
 	}
 	report.count(file, planned, summary)
 	if file.ExposesGroups() && !r.dryRun {
@@ -254,8 +254,8 @@ func (r *ImportReport) count(file *csvfile.File, planned *csvfile.Import, s dire
 // exportFile serves GET /admin/v1/directory/export. It cuts the connection if it fails midway.
 func (a *directoryRoutes) exportFile(w http.ResponseWriter, q *query) {
 	r := q.request
-	if unread.HasFields(r) {
-		unread.Report(w, unread.Body)
+	if warnings.HasFields(r) {
+		warnings.ReportIgnored(w, warnings.Body)
 	}
 	tenant, separator := q.tenant(), map[string]rune{"": ',', "comma": ',', "semicolon": ';'}[q.text("separator")]
 	if separator == 0 {
@@ -264,7 +264,7 @@ func (a *directoryRoutes) exportFile(w http.ResponseWriter, q *query) {
 	s := a.front.Directory.Of(tenant)
 	err := cmp.Or(q.check(), a.front.Directory.Ready())
 	if err == nil && !s.Enabled() {
-		err = directories.ClientError(directory.ErrOff)
+		err = dirstore.ClientError(directory.ErrOff)
 	}
 	if err != nil {
 		front.WriteError(w, err)

@@ -9,11 +9,12 @@ import (
 	"sync"
 
 	"rollcall/gateway/front"
-	"rollcall/internal/claimsync"
-	"rollcall/internal/directories"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
-	"rollcall/internal/ldapsync"
-	"rollcall/internal/parse"
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/directory/source/claimsync"
+	"rollcall/internal/directory/source/ldapsync"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -115,9 +116,9 @@ func (a *directoryRoutes) switchDirectory(q *query) (*DirectoryReport, error) {
 		return nil, err
 	}
 	err := a.front.Directory.SetEnabled(q.request.Context(), tenant, on)
-	q.audit("directory switched", "tenant", tenant.String(), "outcome", outcomeOf(directories.ClientError(err)))
+	q.audit("directory switched", "tenant", tenant.String(), "outcome", outcomeOf(dirstore.ClientError(err)))
 	if err != nil {
-		return nil, directories.ClientError(err)
+		return nil, dirstore.ClientError(err)
 	}
 	return a.directoryReport(tenant)
 }
@@ -135,9 +136,9 @@ func (a *directoryRoutes) removePerson(q *query) (*PersonReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = a.front.Actors.Connectors().RemoveLinks(q.request.Context(), u); replicated.InForce(err) {
+	if err = clusterdata.Of(a.front.Actors).Connectors.RemoveLinks(q.request.Context(), u); replicated.InForce(err) {
 		_, err = a.front.Directory.Apply(q.request.Context(), u.Tenant, directory.Change{DeletePeople: []presence.UserID{u}, Explicit: true})
-		err = directories.ClientError(err)
+		err = dirstore.ClientError(err)
 	}
 	q.audit("person removed from the directory", "user", u.String(), "outcome", outcomeOf(err))
 	return report, err
@@ -158,7 +159,7 @@ func (a *directoryRoutes) findPerson(q *query) (*PersonReport, presence.UserID, 
 	}
 	s := a.front.Directory.Of(u.Tenant)
 	if !s.Enabled() {
-		return nil, u, directories.ClientError(directory.ErrOff)
+		return nil, u, dirstore.ClientError(directory.ErrOff)
 	}
 	p, found := s.Person(u)
 	for _, find := range []func(string) (directory.Person, bool){s.ByMail, s.ByUserName} {

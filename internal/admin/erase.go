@@ -13,8 +13,9 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/replicated"
-	"rollcall/internal/unseen"
+	"rollcall/internal/warnings"
 	"rollcall/presence"
 )
 
@@ -82,7 +83,7 @@ func (a *API) erase(ctx context.Context, user typedUser) (EraseReport, error) {
 	if !e.Found {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("Nothing was stored of %.255q: check the spelling. "+
 			"If a source has deleted the person, the directory no longer knows the address: give the id.", user.text))
-		report.Warnings = append(report.Warnings, unseen.ListWarnings(user.text)...)
+		report.Warnings = append(report.Warnings, warnings.ListsAsNames(user.text)...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // short, because Erase has already waited for unresponsive nodes
 	defer cancel()
@@ -119,8 +120,8 @@ func (a *API) eraseWithOtherIDs(ctx context.Context, user typedUser) (all actors
 func (l *localNode) localErased(ctx context.Context, u presence.UserID) (struct{}, error) {
 	l.front.Usage.ForgetName(u)
 	err := l.actors.EndErased(ctx, u)
-	if table := l.actors.Tables(); table.Older(replicated.Protocol) != "" { // such a member records the erasure only with the user
-		at, failed := l.actors.Erased(ctx, u)
+	if table := clusterdata.Of(l.actors).Table; table.Older(replicated.Protocol) != "" { // such a member records the erasure only with the user
+		at, failed := clusterdata.Of(l.actors).History.Erased(ctx, u)
 		err = errors.Join(err, failed, table.NoteErasures(ctx, map[presence.UserID]presence.Version{u: at}))
 	}
 	return struct{}{}, err

@@ -8,8 +8,9 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/explain"
 	"rollcall/gateway/front"
-	"rollcall/internal/parse"
-	"rollcall/internal/unread"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -25,8 +26,8 @@ func (a *API) explainForClient(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		report.UserName = front.UserNames(id, r.URL.Query()["user"])[q.User]
-		ignored, _ := unread.Parts(r, "user", "viewer", "at", "if...", "tz", "offsets") // a.explain has already refused a malformed query
-		unread.Report(w, ignored...)
+		ignored, _ := warnings.IgnoredParts(r, "user", "viewer", "at", "if...", "tz", "offsets") // a.explain has already refused a malformed query
+		warnings.ReportIgnored(w, ignored...)
 		report.Warnings = append(report.Warnings, a.unseenInQuestion(r, id, q)...)
 	}
 	if id != nil {
@@ -152,7 +153,7 @@ func (a *API) explain(r *http.Request, q explain.Question) (*explain.Report, err
 	if err := a.completeQuestion(&q, query); err != nil {
 		return nil, err
 	}
-	evidence, err := a.actors.Evidence(r.Context(), q.User, q.Viewer)
+	evidence, err := clusterdata.Of(a.actors).History.Evidence(r.Context(), q.User, q.Viewer)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +174,7 @@ var errNoPresence = messages.ErrBadID.With("this kind of address has no presence
 
 func (a *API) completeQuestion(q *explain.Question, query url.Values) (err error) {
 	q.If, q.NodeName, q.ChangePolicy = query["if"], a.view.nameOrID, supposedPolicy
-	q.KeyName = keyNames(a.actors.Keys(), q.User)
+	q.KeyName = keyNames(clusterdata.Of(a.actors).Keys, q.User)
 	switch {
 	case !q.User.Tracked():
 		return errNoPresence

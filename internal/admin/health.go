@@ -11,10 +11,11 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/gateway/front"
-	"rollcall/internal/directories"
-	"rollcall/internal/health"
-	"rollcall/internal/health/monitor"
-	"rollcall/internal/pause"
+	"rollcall/internal/admin/health"
+	"rollcall/internal/admin/health/monitor"
+	"rollcall/internal/base/pause"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/directory/dirstore"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -34,7 +35,7 @@ type healthRoutes struct {
 	view        *clusterView
 	surveyor    *surveyor
 	monitor     *monitor.Monitor
-	directories *directories.Service
+	directories *dirstore.Service
 	ready       func() error
 	now         func() time.Time
 
@@ -105,11 +106,11 @@ func (h *healthRoutes) rows(ctx context.Context) (r health.Rows) {
 	ctx, cancel := context.WithTimeout(ctx, compareWait)
 	defer cancel()
 	a := h.view.actors
-	r.Unsaved = a.Tables().Flush(ctx) != nil
-	if member, err := a.Tables().CatchUp(ctx); member != "" {
+	r.Unsaved = clusterdata.Of(a).Table.Flush(ctx) != nil
+	if member, err := clusterdata.Of(a).Table.CatchUp(ctx); member != "" {
 		r.Behind, r.Why = member, front.Refusal(err).Text
 	}
-	r.Ignored, r.IgnoredBefore = a.NewerFeatures(), cluster.DirectoryProtocol
+	r.Ignored, r.IgnoredBefore = clusterdata.Of(a).NewerFeatures(time.Now()), cluster.DirectoryProtocol
 	if slices.ContainsFunc(h.directories.Tenants(), func(t presence.TenantID) bool { return h.directories.Of(t).Counts().Inactive > 0 }) {
 		r.Ignored = append(r.Ignored, "deactivations")
 	}

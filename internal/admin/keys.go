@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"rollcall/gateway/auth"
-	"rollcall/internal/apikey"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/replicated/apikey"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -73,7 +74,7 @@ func (a *API) listKeys(q *query) (*KeysReport, error) {
 		return nil, err
 	}
 	var list []*messages.APIKey
-	for key := range a.actors.Keys().All() {
+	for key := range clusterdata.Of(a.actors).Keys.All() {
 		holder := key.Holder()
 		if !key.Erased() && (key.Revoked != 0) == revoked && (holder.MRI != "") == personal &&
 			(tenant == presence.TenantID{} || tenant == holder.Tenant) && (user.MRI == "" || user == holder) {
@@ -99,7 +100,7 @@ func (a *API) createKey(q *query) (*KeyChangeReport, error) {
 	if err := cmp.Or(q.check("name"), q.check("scope")); err != nil {
 		return nil, err
 	}
-	key, secret, err := a.actors.Keys().Create(q.request.Context(), spec)
+	key, secret, err := clusterdata.Of(a.actors).Keys.Create(q.request.Context(), spec)
 	if err != nil {
 		return nil, err
 	}
@@ -116,10 +117,10 @@ func (a *API) revokeKey(q *query) (*KeyChangeReport, error) {
 	if !byID {
 		tenant = q.tenant()
 	}
-	if err := cmp.Or(q.check("key"), a.actors.Tables().Await(q.request.Context())); err != nil {
+	if err := cmp.Or(q.check("key"), clusterdata.Of(a.actors).Table.Await(q.request.Context())); err != nil {
 		return nil, err
 	}
-	key := a.actors.Keys().Find(id)
+	key := clusterdata.Of(a.actors).Keys.Find(id)
 	if !byID {
 		var err error
 		if key, err = a.keyNamed(tenant, text); err != nil {
@@ -130,7 +131,7 @@ func (a *API) revokeKey(q *query) (*KeyChangeReport, error) {
 		return nil, messages.ErrBadRequest.With(fmt.Sprintf("there is no key %.64q: see rollcall keys list", cmp.Or(id, text)))
 	}
 	key = apikey.Revoke(key, a.now())
-	if err := a.actors.Keys().Revoke(q.request.Context(), key); err != nil {
+	if err := clusterdata.Of(a.actors).Keys.Revoke(q.request.Context(), key); err != nil {
 		return nil, err
 	}
 	return a.reportKey(q, key, "key revoked"), nil
@@ -139,7 +140,7 @@ func (a *API) revokeKey(q *query) (*KeyChangeReport, error) {
 // keyNamed returns the operator's key of a tenant that has the given name, or nil. If no such key is valid, it returns
 // the newest one.
 func (a *API) keyNamed(tenant presence.TenantID, name string) (*messages.APIKey, error) {
-	named := slices.DeleteFunc(a.actors.Keys().Of(presence.UserID{Tenant: tenant}), func(key *messages.APIKey) bool {
+	named := slices.DeleteFunc(clusterdata.Of(a.actors).Keys.Of(presence.UserID{Tenant: tenant}), func(key *messages.APIKey) bool {
 		return !strings.EqualFold(key.Name, name)
 	})
 	valid := slices.DeleteFunc(slices.Clone(named), func(key *messages.APIKey) bool { return !key.Valid(a.now()) })
@@ -177,7 +178,7 @@ func (l *localNode) localKey(ctx context.Context, encoded []byte) (int, error) {
 	if err := key.UnmarshalVT(encoded); err != nil {
 		return 0, err
 	}
-	err := l.actors.Keys().Put(ctx, key)
+	err := clusterdata.Of(l.actors).Keys.Put(ctx, key)
 	if key.Revoked == 0 {
 		return 0, err
 	}

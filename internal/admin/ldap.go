@@ -3,9 +3,9 @@ package admin
 import (
 	"errors"
 
-	"rollcall/internal/directories"
-	"rollcall/internal/ldapsync"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/directory/source/ldapsync"
 	"rollcall/messages"
 )
 
@@ -25,7 +25,7 @@ func (a *directoryRoutes) syncLDAP(q *query) (*ldapsync.Report, error) {
 	if errors.Is(err, ldapsync.ErrSource) {
 		return nil, messages.ErrBadRequest.With(err.Error())
 	} else if err != nil {
-		return nil, directories.ClientError(err)
+		return nil, dirstore.ClientError(err)
 	}
 	if !options.DryRun {
 		a.log.Info("synced from LDAP on request", "from", q.request.RemoteAddr, "added", report.Added, "updated", report.Updated, "deleted", report.Deleted)

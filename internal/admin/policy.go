@@ -14,10 +14,10 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
-	"rollcall/internal/parse"
-	"rollcall/internal/pause"
-	"rollcall/internal/policy"
-	"rollcall/internal/unread"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/base/pause"
+	"rollcall/internal/replicated/policy"
+	"rollcall/internal/warnings"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -144,8 +144,8 @@ func (a *policies) serve(w http.ResponseWriter, r *http.Request) (none presence.
 	if err != nil {
 		return none, err
 	}
-	ignored, _ := unread.Parts(r, unread.Body) // the route reads no parameters, so a malformed query does not matter
-	unread.Report(w, ignored...)
+	ignored, _ := warnings.IgnoredParts(r, warnings.Body) // the route reads no parameters, so a malformed query does not matter
+	warnings.ReportIgnored(w, ignored...)
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 		return a.front.Actors.KnownPolicy(tenant)
@@ -164,7 +164,7 @@ func (a *policies) serve(w http.ResponseWriter, r *http.Request) (none presence.
 		return none, err
 	}
 	if j.Version != p.Version.String() { // only If-Match makes a write conditional
-		unread.Report(w, "version")
+		warnings.ReportIgnored(w, "version")
 	}
 	if p, err = j.policy(tenant); err != nil {
 		return none, err

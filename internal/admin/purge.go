@@ -14,6 +14,7 @@ import (
 	"rollcall/actors"
 	"rollcall/cluster"
 	"rollcall/gateway/front"
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -189,7 +190,7 @@ func (p *purger) close() {
 // can hold users that this node no longer stores.
 func (p *purger) run(ctx context.Context) error {
 	markers := map[presence.UserID]presence.Element{}
-	table := p.actors.Tables()
+	table := clusterdata.Of(p.actors).Table
 	if member, err := table.CatchUp(ctx); err != nil {
 		return fmt.Errorf("it may lack erasures that %s has: %w", cmp.Or(p.surveyor.view.nameOrID(member), "another node"), err)
 	}
@@ -211,7 +212,7 @@ func (p *purger) run(ctx context.Context) error {
 	if err := cmp.Or(table.NoteErasures(ctx, versions), table.Flush(ctx), table.Unfinished()); err != nil {
 		return err
 	}
-	if err := p.actors.PurgeHistory(markers); err != nil {
+	if err := clusterdata.Of(p.actors).History.Purge(markers); err != nil {
 		return err
 	}
 	return p.store.Purge(ctx, markers)

@@ -16,9 +16,9 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
-	"rollcall/internal/parse"
-	"rollcall/internal/unread"
-	"rollcall/internal/unseen"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/warnings"
+
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -64,10 +64,10 @@ func (a *API) newQuery(r *http.Request) *query {
 func withQuery[A any](a *API, answer func(*query) (A, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		q := a.newQuery(r)
-		if hasFields := unread.HasFields(r); hasFields && isRead(r) {
-			unread.Report(w, unread.Body)
+		if hasFields := warnings.HasFields(r); hasFields && isRead(r) {
+			warnings.ReportIgnored(w, warnings.Body)
 		} else if hasFields {
-			q.fail(unread.Body, bodyNotRead)
+			q.fail(warnings.Body, bodyNotRead)
 		}
 		report, err := answer(q)
 		if err != nil {
@@ -90,15 +90,15 @@ func isRead(r *http.Request) bool {
 // read is served, and a response header lists the extras.
 func accepts(next http.HandlerFunc, parts ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		names, err := unread.Parts(r, parts...)
+		names, err := warnings.IgnoredParts(r, parts...)
 		switch {
 		case err != nil:
 			err = fmt.Errorf("query: %w", err)
 		case len(names) == 0 || isRead(r):
-			unread.Report(w, names...)
+			warnings.ReportIgnored(w, names...)
 			next(w, r)
 			return
-		case names[0] == unread.Body:
+		case names[0] == warnings.Body:
 			err = errors.New(bodyNotRead)
 		case slices.Contains(parts, names[0]):
 			err = errors.New(names[0] + ": want one value")
@@ -232,13 +232,13 @@ func (q *query) unseenWarnings() []string {
 	return append(q.api.unseenWarnings(ctx, q.users...), q.api.unseenApplication(ctx, q.app)...)
 }
 
-func (a *API) unseenWarnings(ctx context.Context, users ...typedUser) (warnings []string) {
+func (a *API) unseenWarnings(ctx context.Context, users ...typedUser) (texts []string) {
 	for _, u := range users {
-		if u.id.Tracked() && len(unseen.Among(ctx, a.actors, u.id.Tenant, u.id)) > 0 {
-			warnings = append(warnings, unseen.Warning(u.text))
+		if u.id.Tracked() && len(warnings.UnknownAmong(ctx, a.actors, u.id.Tenant, u.id)) > 0 {
+			texts = append(texts, warnings.UnknownUser(u.text))
 		}
 	}
-	return warnings
+	return texts
 }
 
 // firstRows sorts list and returns its first limit elements. The result is never nil.

@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/actors"
 	"rollcall/gateway/auth"
-	"rollcall/internal/addresses"
 	"rollcall/internal/admin/roles"
-	"rollcall/internal/parse"
-	"rollcall/internal/pause"
-	"rollcall/internal/revocation"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/base/pause"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/directory/addresses"
+	"rollcall/internal/replicated/revocation"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -62,17 +62,17 @@ func revocationReport(r *messages.Revocation) RevocationReport {
 }
 
 func (a *API) listRevocations(q *query) (*RevocationsReport, error) {
-	tenant, limit := parameter(q, "tenant", a.names.tenant), cmp.Or(q.number("limit", actors.MaxRevocations), maxRows)
+	tenant, limit := parameter(q, "tenant", a.names.tenant), cmp.Or(q.number("limit", revocation.Max), maxRows)
 	if err := cmp.Or(q.check(), a.actors.Ready()); err != nil {
 		return nil, err
 	}
 	sums, missing := survey[uint64](q.request.Context(), a.surveyor, "revocations", nil)
 	for _, from := range sums {
-		if from.Answer != a.actors.Revocations().Sum() {
+		if from.Answer != clusterdata.Of(a.actors).Revocations.Sum() {
 			missing = append(missing, MissingNode{from.ID, from.Name, "its list differs; nodes compare theirs every 5 s"})
 		}
 	}
-	list := slices.DeleteFunc(a.actors.Revocations().List(), func(r *messages.Revocation) bool {
+	list := slices.DeleteFunc(clusterdata.Of(a.actors).Revocations.List(), func(r *messages.Revocation) bool {
 		return tenant != presence.TenantID{} && tenant != presence.TenantID(r.Tenant)
 	})
 	report := &RevocationsReport{Total: len(list), Revocations: []RevocationReport{}, Missing: missing}
@@ -83,7 +83,7 @@ func (a *API) listRevocations(q *query) (*RevocationsReport, error) {
 }
 
 func (l *localNode) localRevocationSum(context.Context, struct{}) (uint64, error) {
-	return l.actors.Revocations().Sum(), nil
+	return clusterdata.Of(l.actors).Revocations.Sum(), nil
 }
 
 // readRevoked returns a revocation for the user or application that the request names.
@@ -120,7 +120,7 @@ func (a *API) revoke(q *query) (*RevokeReport, error) {
 		r.IssuedBefore = before.UnixMilli()
 	}
 	replace := parameter(q, "replace", parse.Bool)
-	if err := cmp.Or(q.check("user", "application"), a.actors.Tables().Await(q.request.Context())); err != nil {
+	if err := cmp.Or(q.check("user", "application"), clusterdata.Of(a.actors).Table.Await(q.request.Context())); err != nil {
 		return nil, err
 	}
 	if old := a.currentRevocation(r); old != nil {
@@ -156,7 +156,7 @@ func (a *API) awaitNewTokens(ctx context.Context, r *messages.Revocation) {
 // currentRevocation returns the revocation that r would replace, or nil.
 func (a *API) currentRevocation(r *messages.Revocation) *messages.Revocation {
 	key := r.Key()
-	for _, old := range a.actors.Revocations().List() {
+	for _, old := range clusterdata.Of(a.actors).Revocations.List() {
 		if old.Key() == key {
 			return old
 		}
@@ -178,7 +178,7 @@ func errWeaker(old *messages.Revocation) error {
 // and those of the person's other ids, because each of them refuses the user's tokens.
 func (a *API) liftRevocation(q *query) (report *RevokeReport, err error) {
 	r := readRevoked(q, a.now())
-	if err := cmp.Or(q.check("user", "application"), a.actors.Tables().Await(q.request.Context())); err != nil {
+	if err := cmp.Or(q.check("user", "application"), clusterdata.Of(a.actors).Table.Await(q.request.Context())); err != nil {
 		return nil, err
 	}
 	key := addressKey(cmp.Or(a.currentRevocation(r), r))
@@ -187,7 +187,7 @@ func (a *API) liftRevocation(q *query) (report *RevokeReport, err error) {
 	u := presence.UserID{Tenant: presence.TenantID(r.Tenant), MRI: r.Mri}
 	people := a.front.Directory.Of(u.Tenant)
 	aliases := addresses.Aliases(people, u, "")
-	lifts := slices.DeleteFunc(a.actors.Revocations().List(), func(old *messages.Revocation) bool {
+	lifts := slices.DeleteFunc(clusterdata.Of(a.actors).Revocations.List(), func(old *messages.Revocation) bool {
 		revoked := presence.UserID{Tenant: presence.TenantID(old.Tenant), MRI: old.Mri}
 		named, known := people.Named(old.Name)
 		samePerson := slices.Contains(aliases, revoked) || known && named == u && revoked.Tenant == u.Tenant && !people.Active(revoked)
@@ -219,7 +219,7 @@ func addressKey(r *messages.Revocation) string {
 
 // writeRevocation writes a revocation or its lifting, and then asks every node whether it has stored it.
 func (a *API) writeRevocation(q *query, r *messages.Revocation, replace bool, what string) (*RevokeReport, error) {
-	if err := a.actors.Revocations().Write(q.request.Context(), r, replace); err != nil {
+	if err := clusterdata.Of(a.actors).Revocations.Write(q.request.Context(), r, replace); err != nil {
 		return nil, err
 	}
 	answers, missing := survey[int](q.request.Context(), a.surveyor, "revoke", r.Encode())
@@ -237,7 +237,7 @@ func (l *localNode) localRevoke(ctx context.Context, encoded []byte) (int, error
 	if err := r.UnmarshalVT(encoded); err != nil {
 		return 0, err
 	}
-	err := l.actors.Revocations().Put(ctx, r)
+	err := clusterdata.Of(l.actors).Revocations.Put(ctx, r)
 	if r.Lifted {
 		return 0, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/signer"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
 	"rollcall/internal/node"
 	"rollcall/internal/testkit"
@@ -81,10 +82,10 @@ func TestATokenFromAfterTheRevocationOfEarlierOnesWorks(t *testing.T) {
 func TestHelpDeskKeepsTheReasonAndTimeOfARevocation(t *testing.T) {
 	n := startRevoking(t)
 	n.ask("root", "PUT", "user=ada&issuedBefore=1h+ago&reason=stolen")
-	old := n.Front.Actors.Revocations().List()[0]
+	old := clusterdata.Of(n.Front.Actors).Revocations.List()[0]
 	testkit.Eventually(t, "the clock has moved on", func() bool { return time.Now().UnixMilli() > old.From })
 	n.ask("desk", "PUT", "user=ada&reason=routine")
-	if r := n.Front.Actors.Revocations().List()[0]; r.Reason != "stolen" || r.From != old.From || r.IssuedBefore != 0 {
+	if r := clusterdata.Of(n.Front.Actors).Revocations.List()[0]; r.Reason != "stolen" || r.From != old.From || r.IssuedBefore != 0 {
 		t.Errorf("%v has become %v", old, r)
 	}
 	if answer := n.ask("root", "PUT", "user=ada&reason=left"); !strings.Contains(answer, `"left"`) {
@@ -115,7 +116,7 @@ func TestRevocationCoversTheSpellingsThatTheDirectoryKnows(t *testing.T) {
 	want("after the entry has moved", false, "ab01")
 	n.ask("root", "DELETE", "user=aB01")
 	want("after the lift", true, "ab01")
-	if left := n.Front.Actors.Revocations().List(); len(left) > 0 {
+	if left := clusterdata.Of(n.Front.Actors).Revocations.List(); len(left) > 0 {
 		t.Errorf("the lift has left %v", left)
 	}
 }

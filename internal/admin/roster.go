@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"rollcall/internal/health"
+	"rollcall/internal/admin/health"
+	"rollcall/internal/admin/roster"
 	"rollcall/internal/replicated"
-	"rollcall/internal/roster"
 )
 
 const (

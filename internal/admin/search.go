@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"rollcall/internal/directories"
+	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
-	"rollcall/internal/parse"
-	"rollcall/internal/unseen"
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -101,7 +101,7 @@ func (a *directoryRoutes) searchDirectories(ctx context.Context, text string, te
 	for _, t := range tenants {
 		page, err := a.front.Directory.Of(t).People(directory.Query{Text: text, Inactive: true, Limit: limit, Count: true, Budget: directory.NewBudget(ctx)})
 		if err != nil {
-			return nil, directories.ClientError(err)
+			return nil, dirstore.ClientError(err)
 		}
 		report.Total += page.Total
 		for i := range page.Items {
@@ -119,7 +119,7 @@ func (a *directoryRoutes) putFirst(ctx context.Context, report *SearchReport, u 
 	first := FoundPerson{User: u.String()}
 	if p, listed := a.front.Directory.Of(u.Tenant).Person(u); listed {
 		first = foundPerson(&p)
-	} else if !u.Tracked() || len(unseen.Among(ctx, a.front.Actors, u.Tenant, u)) > 0 {
+	} else if !u.Tracked() || len(warnings.UnknownAmong(ctx, a.front.Actors, u.Tenant, u)) > 0 {
 		return
 	}
 	others := slices.DeleteFunc(report.People, func(p FoundPerson) bool { return p.User == first.User })

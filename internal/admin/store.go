@@ -14,7 +14,7 @@ import (
 
 	"rollcall/actors"
 	"rollcall/gateway/front"
-	"rollcall/internal/directories"
+	"rollcall/internal/directory/dirstore"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -37,7 +37,7 @@ type storeRoutes struct {
 	replicas    Replicas
 	view        *clusterView
 	actors      *actors.System
-	directories *directories.Service
+	directories *dirstore.Service
 	log         *slog.Logger
 	id, cluster string
 	busy        atomic.Bool

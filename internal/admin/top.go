@@ -12,6 +12,7 @@ import (
 
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -49,7 +50,7 @@ func (l *localNode) nameRows(top usage.Top) {
 			case usage.Kinds[usage.Tenants]:
 				row.Name = l.front.Verifier.TenantName(tenant)
 			case usage.Kinds[usage.Applications]:
-				row.Name = l.actors.Keys().Find(id).GetName()
+				row.Name = clusterdata.Of(l.actors).Keys.Find(id).GetName()
 			}
 		}
 	}

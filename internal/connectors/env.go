@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/client"
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/panics"
 )
 

@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 )
 
 const (

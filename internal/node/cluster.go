@@ -15,10 +15,11 @@ import (
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
-	"rollcall/internal/directories"
-	"rollcall/internal/node/admission"
-	"rollcall/internal/roster"
-	"rollcall/internal/scim"
+	"rollcall/internal/admin/roster"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/directory/source/scim"
+	"rollcall/internal/node/membergate"
 	"rollcall/persistence"
 	"rollcall/persistence/history"
 	"rollcall/replication"
@@ -53,7 +54,7 @@ type membership struct {
 	name      string
 	peers     *peers.Peers
 	gossip    *gossip.Gossip
-	admission *admission.Gate
+	admission *membergate.Gate
 
 	credentials *peers.Credentials // nil if traffic between nodes is not encrypted
 }
@@ -126,7 +127,7 @@ func (n *Node) join(c *Config) error {
 	if c.Cluster == nil {
 		return nil
 	}
-	m := &membership{name: c.Cluster.Name, admission: admission.New(n.panics, c.Log, n.self.ID, c.Now)}
+	m := &membership{name: c.Cluster.Name, admission: membergate.New(n.panics, c.Log, n.self.ID, c.Now)}
 	n.cluster = m
 	var err error
 	if m.peers, err = n.openPeers(c); err != nil {
@@ -134,7 +135,7 @@ func (n *Node) join(c *Config) error {
 	}
 	n.self.Addr = m.peers.Addr()
 	n.actors.Cluster().Connect(m.peers)
-	m.admission.Start(admission.Hooks{
+	m.admission.Start(membergate.Hooks{
 		Connect: n.setPeers, Reached: m.peers.HasMet, ClockKnown: n.clock.Knows, ClockRight: n.clockGuard.Fits, Admit: n.admit,
 	})
 	keys := ""
@@ -195,13 +196,13 @@ func (n *Node) openRoster(c *Config) {
 		return
 	}
 	n.roster = roster.Open(filepath.Join(c.Store.Dir, "roster"), c.Log)
-	n.actors.Tables().UseRoster(n.roster)
+	clusterdata.Of(n.actors).Table.UseRoster(n.roster)
 }
 
 // openDirectory loads the tenants' directories. In development mode they are on unless they were turned off.
 func (n *Node) openDirectory(c *Config) (err error) {
-	n.directory, err = directories.Open(directories.Config{
-		Table: n.actors.Tables(), SCIM: scim.Attributes{}, DefaultOn: c.Issuer != nil, Panics: n.panics,
+	n.directory, err = dirstore.Open(dirstore.Config{
+		Table: clusterdata.Of(n.actors).Table, SCIM: scim.Attributes{}, DefaultOn: c.Issuer != nil, Panics: n.panics,
 		MemberAway: func() bool { return n.roster.LacksStore(n.actors.Table()) },
 	})
 	return err

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"rollcall/gateway/gatewaytest"
-	"rollcall/internal/apikey"
 	"rollcall/internal/directory"
+	"rollcall/internal/replicated/apikey"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
 )

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/directory"
+	"rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest"
 	"rollcall/presence"
@@ -19,7 +19,7 @@ func TestTheDirectoryInACluster(t *testing.T) {
 	testkit.Slow(t)
 	start := func(join ...string) *gatewaytest.Node {
 		return gatewaytest.Start(t, gatewaytest.Options{
-			Cluster: &gateway.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join},
+			Cluster: &node.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join},
 		})
 	}
 	const people = 200

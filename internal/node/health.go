@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"rollcall/gateway/auth"
-	"rollcall/internal/health"
-	"rollcall/internal/health/monitor"
+	"rollcall/internal/admin/health"
+	"rollcall/internal/admin/health/monitor"
 )
 
 // newMonitor returns the source of this node's figures in the health report.

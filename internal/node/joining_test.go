@@ -10,10 +10,10 @@ import (
 
 	"github.com/coder/websocket"
 
-	"rollcall/gateway"
 	"rollcall/gateway/front"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/gateway/graph"
+	"rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/persistence"
 )
@@ -23,7 +23,7 @@ func unjoined(t *testing.T) *gatewaytest.Node {
 	seed := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(seed.Close)
 	return gatewaytest.Start(t, gatewaytest.Options{
-		Cluster: &gateway.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{seed.Listener.Addr().String()}},
+		Cluster: &node.ClusterConfig{Name: "test", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: []string{seed.Listener.Addr().String()}},
 		Graph:   func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f}) },
 	})
 }

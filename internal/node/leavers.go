@@ -9,8 +9,9 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/pause"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
-	"rollcall/internal/pause"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -114,8 +115,8 @@ func (n *Node) wakeLast(ctx context.Context, users []presence.UserID) []presence
 		return users
 	}
 	var err error
-	if _, retired := n.successor(u); retired && len(n.actors.Connectors().Links(u)) > 0 {
-		err = n.actors.Connectors().RemoveLinks(ctx, u)
+	if _, retired := n.successor(u); retired && len(clusterdata.Of(n.actors).Connectors.Links(u)) > 0 {
+		err = clusterdata.Of(n.actors).Connectors.RemoveLinks(ctx, u)
 	}
 	if pause.For(ctx, wakeEvery) == nil && err != nil {
 		n.log.Warn("the calendar links of a former id are no longer read, but stay stored until the next start", "user", u.String(), "error", err)

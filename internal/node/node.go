@@ -40,15 +40,16 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/admin"
-	"rollcall/internal/admin/backups"
-	"rollcall/internal/claimsync"
-	"rollcall/internal/directories"
-	"rollcall/internal/health/monitor"
-	"rollcall/internal/ldapsync"
+	"rollcall/internal/clusterdata"
+
+	"rollcall/internal/admin/health/monitor"
+	"rollcall/internal/admin/roster"
+	"rollcall/internal/base/pause"
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/directory/source/claimsync"
+	"rollcall/internal/directory/source/ldapsync"
 	"rollcall/internal/node/guard"
-	"rollcall/internal/pause"
 	"rollcall/internal/replicated"
-	"rollcall/internal/roster"
 	"rollcall/internal/signin"
 	"rollcall/panics"
 	"rollcall/persistence"
@@ -124,14 +125,14 @@ type Node struct {
 	store      *persistence.Store
 	replicator *replication.Replicator
 	actors     *actors.System
-	directory  *directories.Service
+	directory  *dirstore.Service
 	ldap       *ldapsync.Syncer // nil without an LDAP server
 	signIns    *claimsync.Recorder
 	native     *native.API
 	webhooks   *webhooks.Notifier
 	feed       *changefeed.Server
 	admin      *admin.API
-	lastBackup *backups.Last
+	lastBackup *admin.LastBackup
 	page       page
 	server     *server
 	registry   *prometheus.Registry
@@ -193,7 +194,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 func (n *Node) awaitTable(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, replicated.MaxWait)
 	defer cancel()
-	for n.cluster.ready() == nil && n.actors.Tables().Ready() != nil && pause.For(ctx, time.Millisecond) == nil {
+	for n.cluster.ready() == nil && clusterdata.Of(n.actors).Table.Ready() != nil && pause.For(ctx, time.Millisecond) == nil {
 	}
 }
 
@@ -240,8 +241,8 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 		}
 	}
 	ledger := usage.NewLedger(c.Now, n.actors.EachWatched)
-	c.Verifier.UseRevocations(n.actors.Revocations().OfToken)
-	c.Verifier.UseAPIKeys(n.actors.Keys())
+	c.Verifier.UseRevocations(clusterdata.Of(n.actors).Revocations.OfToken)
+	c.Verifier.UseAPIKeys(clusterdata.Of(n.actors).Keys)
 	n.connectSignIns(c)
 	n.webhooks = webhooks.New(webhooks.Config{
 		Usage:  ledger,
@@ -311,7 +312,7 @@ func (n *Node) open(c *Config) (err error) {
 		return err
 	}
 	n.openRoster(c)
-	if n.lastBackup, err = backups.LoadLast(n.actors.Tables(), c.Now, n.registry); err != nil {
+	if n.lastBackup, err = admin.LoadLastBackup(clusterdata.Of(n.actors).Table, c.Now, n.registry); err != nil {
 		return err
 	}
 	return n.openDirectory(c)

@@ -5,17 +5,18 @@ import (
 	"net/http"
 
 	"rollcall/cluster/topology"
-	"rollcall/internal/company"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/democompany"
+	"rollcall/internal/replicated/signouts"
 	"rollcall/internal/signin"
-	"rollcall/internal/signouts"
 )
 
 // page holds the web page and the services that only the page uses. It is empty if the node serves no page.
 type page struct {
 	files   http.Handler
-	signIn  *signin.Service  // nil in development mode
-	company *company.Company // nil in production
+	signIn  *signin.Service      // nil in development mode
+	company *democompany.Company // nil in production
 }
 
 func (n *Node) newPage(c *Config) (p page) {
@@ -28,7 +29,7 @@ func (n *Node) newPage(c *Config) (p page) {
 	case c.SignIn != nil:
 		p.signIn = signin.New(*c.SignIn, n.Front)
 	case c.Issuer != nil:
-		p.company = company.New(n.Front)
+		p.company = democompany.New(n.Front)
 	}
 	return p
 }
@@ -44,7 +45,7 @@ func (n *Node) endLeaversSessions(e directory.Event) {
 			lockouts = append(lockouts, signouts.Lockout{Subject: u, Until: at, Made: at})
 		}
 	}
-	n.actors.SignOuts().Note(lockouts...)
+	clusterdata.Of(n.actors).SignOuts.Note(lockouts...)
 }
 
 func (p page) addRoutes(mux *http.ServeMux, c *Config) {

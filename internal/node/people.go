@@ -2,9 +2,10 @@ package node
 
 import (
 	"rollcall/gateway/auth/devissuer"
-	"rollcall/internal/claimsync"
-	"rollcall/internal/directories"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/directory/source/claimsync"
 	"rollcall/presence"
 )
 
@@ -12,7 +13,7 @@ import (
 // of its deactivated people are refused.
 func (n *Node) connectSignIns(c *Config) {
 	c.Verifier.UseDirectory(n.directory.Of)
-	recording := claimsync.Config{Directory: n.directory, ErasedAt: n.actors.Tables().ErasedAt, Log: c.Log, Now: c.Now}
+	recording := claimsync.Config{Directory: n.directory, ErasedAt: clusterdata.Of(n.actors).Table.ErasedAt, Log: c.Log, Now: c.Now}
 	if c.Issuer != nil {
 		recording.DemoApp = devissuer.DemoApp
 	}
@@ -37,7 +38,7 @@ func (n *Node) OnFirstPerson(f func()) {
 	})
 }
 
-func hasPeople(d *directories.Service) bool {
+func hasPeople(d *dirstore.Service) bool {
 	for _, t := range d.Tenants() {
 		if !isEmpty(d.Of(t)) {
 			return true

@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/gateway/auth/devissuer"
-	"rollcall/internal/ldapsync"
-	"rollcall/internal/pause"
-	"rollcall/internal/scim"
+	"rollcall/internal/base/pause"
+	"rollcall/internal/directory/source/ldapsync"
+	"rollcall/internal/directory/source/scim"
 	"rollcall/presence"
 )
 

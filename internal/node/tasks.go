@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/node/guard"
 	"rollcall/internal/node/wakeup"
 	"rollcall/messages"
@@ -52,7 +53,7 @@ func (n *Node) startTasks(ctx context.Context) {
 	n.wg.Go(func() { n.enforceRevokedKeys(ctx) })
 	n.wg.Go(func() {
 		defer n.panics.One("the last use of API keys")
-		n.actors.Keys().RecordUses(ctx)
+		clusterdata.Of(n.actors).Keys.RecordUses(ctx)
 	})
 }
 
@@ -65,7 +66,7 @@ func (n *Node) noteErasures(ctx context.Context) {
 	}
 	versions := map[presence.UserID]presence.Version{}
 	err := n.store.Erasures(ctx, &all, func(u presence.UserID, marker presence.Element) { versions[u] = marker.Stamp.Version })
-	if err = cmp.Or(err, n.actors.Tables().NoteErasures(ctx, versions)); err != nil && ctx.Err() == nil {
+	if err = cmp.Or(err, clusterdata.Of(n.actors).Table.NoteErasures(ctx, versions)); err != nil && ctx.Err() == nil {
 		n.log.Warn("could not read the stored erasures; a purge reads them again", "error", err)
 	}
 }
@@ -99,14 +100,14 @@ func (n *Node) enforceRevocations(ctx context.Context) {
 	defer n.panics.All("the revocation of tokens")
 	for {
 		var due <-chan time.Time
-		if wait, ok := nextRevocation(n.actors.Revocations().List(), n.now()); ok {
+		if wait, ok := nextRevocation(clusterdata.Of(n.actors).Revocations.List(), n.now()); ok {
 			due = time.After(wait)
 		}
 		n.native.EndRevoked(n.native.Connections())
 		n.webhooks.EndRevoked()
 		n.revokePersonalKeys()
 		select {
-		case <-n.actors.Revocations().Changed():
+		case <-clusterdata.Of(n.actors).Revocations.Changed():
 		case <-n.deactivations:
 		case <-due:
 		case <-ctx.Done():
@@ -118,7 +119,7 @@ func (n *Node) enforceRevocations(ctx context.Context) {
 // revokePersonalKeys revokes the keys of users whose tokens are refused. Otherwise a key would work again once the
 // revocation is lifted or forgotten.
 func (n *Node) revokePersonalKeys() {
-	count := n.actors.Keys().RevokePersonal(func(key *messages.APIKey) bool {
+	count := clusterdata.Of(n.actors).Keys.RevokePersonal(func(key *messages.APIKey) bool {
 		id := n.Front.Verifier.KeyIdentity(key)
 		return n.Front.Verifier.Revoked(&id) != nil || n.deactivated(id.User)
 	})
@@ -132,7 +133,7 @@ func (n *Node) enforceRevokedKeys(ctx context.Context) {
 	defer n.panics.All("the revocation of API keys")
 	for {
 		select {
-		case <-n.actors.Keys().Revoked():
+		case <-clusterdata.Of(n.actors).Keys.Revoked():
 			n.native.EndRevoked(n.native.Connections())
 			n.webhooks.EndRevoked()
 		case <-ctx.Done():

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"

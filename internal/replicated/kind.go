@@ -4,7 +4,7 @@ import (
 	"iter"
 	"time"
 
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )

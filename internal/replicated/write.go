@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )

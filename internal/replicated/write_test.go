@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"

@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"rollcall/internal/cookiekeys"
+	"rollcall/internal/replicated/cookiekeys"
 	"rollcall/messages"
 )
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
 	"rollcall/internal/node"
 	"rollcall/internal/testkit"
@@ -25,7 +26,7 @@ func (s *story) revoke(r *messages.Revocation) {
 	if r.Tenant = ada.Tenant[:]; r.Application == "" {
 		r.Mri = ada.MRI
 	}
-	testkit.Must(s.T, s.Front.Actors.Revocations().Write(s.Context(), r, true))
+	testkit.Must(s.T, clusterdata.Of(s.Front.Actors).Revocations.Write(s.Context(), r, true))
 }
 
 func (s *story) list(inactive bool) {
@@ -70,7 +71,7 @@ var ends = map[string]struct {
 	"listing":      {func(s *story) { s.list(false) }, ""},
 	"erasure": {func(s *story) {
 		at := presence.Version(s.in(0)) << 16
-		testkit.Must(s.T, s.Front.Actors.Tables().EndErasure(s.Context(), ada, at))
+		testkit.Must(s.T, clusterdata.Of(s.Front.Actors).Table.EndErasure(s.Context(), ada, at))
 	}, "403 refused"},
 }
 
@@ -84,7 +85,7 @@ func TestAnUnusedSessionStaysEndedAfterARestart(t *testing.T) {
 			p.wait(time.Second)
 			c.happen(&story{t, p, m, b})
 			next := signIn(t, p, m, m)
-			testkit.Must(t, m.Front.Actors.Tables().Flush(t.Context()))
+			testkit.Must(t, clusterdata.Of(m.Front.Actors).Table.Flush(t.Context()))
 			testkit.Must(t, m.Close())
 			p.wait(40 * day)
 			m = start(t, p, setup{dir: dir})

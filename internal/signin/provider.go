@@ -17,7 +17,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"rollcall/internal/refresh"
+	"rollcall/internal/base/refreshtoken"
 	"rollcall/messages"
 )
 
@@ -178,7 +178,7 @@ func (p *provider) refresh(ctx context.Context, token string) (grant, error) {
 	if err != nil {
 		return grant{}, err
 	}
-	return p.grantOf(refresh.Redeem(oidc.ClientContext(ctx, p.client), c, token))
+	return p.grantOf(refreshtoken.Redeem(oidc.ClientContext(ctx, p.client), c, token))
 }
 
 // lasting lists the token endpoint's error codes that are not about the user, and so do not end a session. For example,

@@ -13,7 +13,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
-	"rollcall/internal/recent"
+	"rollcall/internal/base/recent"
 	"rollcall/messages"
 	"rollcall/panics"
 )

@@ -10,8 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/gateway/auth"
-	"rollcall/internal/addresses"
-	"rollcall/internal/signouts"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/directory/addresses"
+	"rollcall/internal/replicated/signouts"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -75,7 +76,7 @@ func (s *Service) use(ctx context.Context, st *state, m *messages.UsePageSession
 func (s *Service) storeSignOut(session *messages.PageSession) {
 	ctx, cancel := context.WithTimeout(context.Background(), signOutTimeout)
 	defer cancel()
-	if err := s.front.Actors.SignOuts().Add(ctx, session); err != nil {
+	if err := clusterdata.Of(s.front.Actors).SignOuts.Add(ctx, session); err != nil {
 		s.warnings.Warn("nodes", "a sign-out from the page is in force, but not all nodes have stored it yet", "error", err)
 	}
 }
@@ -142,7 +143,7 @@ func (s *Service) checkUser(session *messages.PageSession, t pageToken) error {
 	if t.id.User.String() != session.User {
 		return errSignedOut.With("the renewed token names another user than the sign-in did")
 	}
-	if s.front.Actors.SignOuts().Has(session) {
+	if clusterdata.Of(s.front.Actors).SignOuts.Has(session) {
 		return errSignedOut
 	}
 	if s.front.Verifier.Revoked(&t.id) != nil {
@@ -160,9 +161,9 @@ func (s *Service) checkUser(session *messages.PageSession, t pageToken) error {
 // endedUntil returns the Unix millisecond up to which all sessions that began with such a token have ended, or 0.
 func (s *Service) endedUntil(id *auth.Identity) int64 {
 	subjects := []presence.UserID{id.User, signouts.Application(id.Tenant, strings.ToLower(id.App))}
-	until := s.front.Actors.Tables().ErasedAt(id.User).Millis()
+	until := clusterdata.Of(s.front.Actors).Table.ErasedAt(id.User).Millis()
 	for _, subject := range append(subjects, addresses.Aliases(s.front.Directory.Of(id.Tenant), id.User, id.UserName)...) {
-		until = max(until, s.front.Actors.SignOuts().Until(subject))
+		until = max(until, clusterdata.Of(s.front.Actors).SignOuts.Until(subject))
 	}
 	return until
 }
@@ -184,7 +185,7 @@ func (s *Service) choose(ctx context.Context, g grant) (pageToken, error) {
 
 // accept verifies a token. It returns errRefused or errUnavailable if another token of the user would fail too.
 func (s *Service) accept(ctx context.Context, text string) (pageToken, error) {
-	if err := s.front.Actors.Tables().Await(ctx); err != nil {
+	if err := clusterdata.Of(s.front.Actors).Table.Await(ctx); err != nil {
 		return pageToken{}, errUnavailable.With(messages.ErrorOf(err).Text)
 	}
 	id, err := s.front.Verifier.Verify(ctx, text)

@@ -26,6 +26,7 @@ import (
 	"rollcall/cluster/ratelog"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 )
 
@@ -91,7 +92,7 @@ func New(c Config, f *front.Front) *Service {
 	s := &Service{
 		config: c, front: f, provider: newProvider(c, f.Now), warnings: ratelog.New(f.Log, f.Now), mux: http.NewServeMux(),
 		cookies: cookies{
-			keys: f.Actors.CookieKeys(), name: fmt.Sprintf("__Host-rollcall-%x", page[:3]),
+			keys: clusterdata.Of(f.Actors).CookieKeys, name: fmt.Sprintf("__Host-rollcall-%x", page[:3]),
 			scope: strings.Join([]string{c.URL, c.Issuer, c.ClientID}, " "),
 		},
 	}
@@ -132,7 +133,7 @@ func (s *Service) token(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answer := &messages.PageToken{Failure: messages.StatusOf(errSignedOut)}
-	if !s.front.Actors.SignOuts().Has(session) { // the session's node may hang, or be of a release that does not know
+	if !clusterdata.Of(s.front.Actors).SignOuts.Has(session) { // the session's node may hang, or be of a release that does not know
 		answer = s.renewer.ask(r.Context(), &messages.UsePageSession{Session: session})
 	}
 	switch {

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"rollcall/gateway/auth"
+	"rollcall/internal/admin/roster"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
 	"rollcall/internal/node"
-	"rollcall/internal/roster"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 )
@@ -32,7 +33,7 @@ func TestSessionOutlastsANodeThatHasNotJoined(t *testing.T) {
 	b.wantRefusal(start(t, p, setup{cluster: noSeed}), "503 unavailable")
 
 	members := roster.Open("", nil) // this node has the cookie's key, and has not finished joining
-	m.Front.Actors.Tables().UseRoster(members)
+	clusterdata.Of(m.Front.Actors).Table.UseRoster(members)
 	b.wantRefusal(m, "503 unavailable")
 	members.SetKnown()
 	b.token(m)
@@ -200,8 +201,8 @@ func TestSessionEnds(t *testing.T) {
 		{"revocation of earlier tokens", "403 refused", func(*browser) {
 			p.wait(2 * time.Hour) // the session's token has expired, and the provider would issue a new one
 			r := &messages.Revocation{Tenant: ada.Tenant[:], Mri: ada.MRI, From: p.now().UnixMilli() - 1000, IssuedBefore: p.now().Add(-time.Minute).UnixMilli()}
-			testkit.Must(t, m.Front.Actors.Revocations().Stamp(r))
-			testkit.Must(t, m.Front.Actors.Revocations().Put(t.Context(), r))
+			testkit.Must(t, clusterdata.Of(m.Front.Actors).Revocations.Stamp(r))
+			testkit.Must(t, clusterdata.Of(m.Front.Actors).Revocations.Put(t.Context(), r))
 		}},
 	} {
 		t.Log(c.name)

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 )
 
 // fullCalendar returns a publish request with the largest calendar that one call allows.

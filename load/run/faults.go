@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
 	"rollcall/load/target"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 )
 
 const (

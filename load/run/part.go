@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/load/measure"
 	"rollcall/load/report"
 )

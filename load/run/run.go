@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/load/identity"
 	"rollcall/load/measure"
 	"rollcall/load/population"

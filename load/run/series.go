@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/report"

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 )
 
 // Objective is a condition that a test must meet, such as `received.p99 <= 100ms`.

@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"rollcall/internal/spelling"
+	"rollcall/internal/base/parse"
 )
 
 // MaxFile is the maximum size of a scenario file, in bytes.
@@ -195,5 +195,5 @@ func near(a, b string) bool {
 	if len(a) > len(b) {
 		a, b = b, a
 	}
-	return len(a) >= 3 && strings.HasPrefix(b, a) || len(b) >= 3 && len(b)-len(a) <= 1 && spelling.Distance(a, b) == 1
+	return len(a) >= 3 && strings.HasPrefix(b, a) || len(b) >= 3 && len(b)-len(a) <= 1 && parse.EditDistance(a, b) == 1
 }

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/presence"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"rollcall/cluster/topology"
-	"rollcall/gateway"
+	"rollcall/internal/node"
 )
 
 // Need describes the size of a load test, from which its resource needs are estimated.
@@ -70,7 +70,7 @@ func (n Need) Memory() uint64 {
 func (n Need) files(limit int) (want, fit int) {
 	want, fit = n.Sockets+spareFiles, limit-spareFiles
 	if n.OwnNode && n.Nodes <= 1 {
-		return gateway.FilesFor(n.Sockets, 0), min(fit, gateway.SocketsFor(limit))
+		return node.FilesFor(n.Sockets, 0), min(fit, node.SocketsFor(limit))
 	}
 	return want, fit
 }

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 )
 
 // Config describes the nodes to start.

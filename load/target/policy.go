@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/presence"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
-	"rollcall/gateway"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/node"
 	"rollcall/load/identity"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -21,15 +21,15 @@ import (
 
 // Config configures a Gateway. All fields but Log are required.
 type Config struct {
-	Cluster gateway.ClusterConfig // the cluster to join; Roles is always set to gateway
-	Dir     string                // for the node's store
+	Cluster node.ClusterConfig // the cluster to join; Roles is always set to gateway
+	Dir     string             // for the node's store
 	Users   []identity.User
 	Log     *slog.Logger // nil: nothing is logged
 }
 
 // Gateway is a gateway node that runs inside the load tester. It is safe for concurrent use.
 type Gateway struct {
-	node  *gateway.Node
+	node  *node.Node
 	users []presence.UserID
 }
 
@@ -49,7 +49,7 @@ func Start(ctx context.Context, c Config) (*Gateway, error) {
 	if err != nil {
 		return nil, err
 	}
-	public, err := gateway.Listen("127.0.0.1:0")
+	public, err := node.Listen("127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
@@ -57,8 +57,8 @@ func Start(ctx context.Context, c Config) (*Gateway, error) {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 	c.Cluster.Roles = topology.Gateway
-	node, err := gateway.Start(ctx, gateway.Config{
-		Server: gateway.ServerConfig{Public: public},
+	node, err := node.Start(ctx, node.Config{
+		Server: node.ServerConfig{Public: public},
 		Store: persistence.Config{Dir: c.Dir, NoSync: true, Ballast: -1, Fatal: func(err error) {
 			c.Log.Error("the load gateway's store has failed", "error", err)
 		}},

@@ -8,9 +8,9 @@ import (
 	"go.uber.org/goleak"
 
 	"rollcall/cluster/devca"
-	"rollcall/gateway"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/node"
 	"rollcall/internal/testkit/nodetest/fromconfig"
 	"rollcall/load/identity"
 	"rollcall/load/virtual"
@@ -26,7 +26,7 @@ const clusterName = "virtual"
 
 // home is an in-process node with both roles, and the settings needed to join it.
 type home struct {
-	*gateway.Node
+	*node.Node
 	url     string
 	issuer  *identity.Issuer
 	secrets string // the load gateway's certificates
@@ -55,10 +55,10 @@ func atHome(t testing.TB, users int) *home {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := fromconfig.Start(t, gateway.Config{
+	n := fromconfig.Start(t, node.Config{
 		Verifier: verifier,
 		Limits:   front.Limits{PerAddress: 2000},
-		Cluster:  &gateway.ClusterConfig{Name: clusterName, Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Secrets: filepath.Join(dir, "node")},
+		Cluster:  &node.ClusterConfig{Name: clusterName, Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Secrets: filepath.Join(dir, "node")},
 	})
 	issuer := identity.NewIssuer(keys.URL, key, identity.Needs{Seed: 1, Tenant: make([]int32, users)})
 	return &home{Node: n.Node, url: n.URL, issuer: issuer, secrets: filepath.Join(dir, "gateway")}
@@ -69,7 +69,7 @@ func (h *home) joining(t testing.TB) virtual.Config {
 	t.Helper()
 	m, _ := h.Membership()
 	return virtual.Config{
-		Cluster: gateway.ClusterConfig{Join: []string{m.Gossip}, Name: clusterName, Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Secrets: h.secrets},
+		Cluster: node.ClusterConfig{Join: []string{m.Gossip}, Name: clusterName, Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Secrets: h.secrets},
 		Dir:     t.TempDir(), Users: h.issuer.Users(),
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rollcall/actors"
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/presence"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/fields"
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -21,7 +21,7 @@ func TestStatesThatDifferInAnyFieldMergeAlikeInBothOrders(t *testing.T) {
 		}
 		return u.State
 	}
-	full, variants := fields.Vary(presence.State{})
+	full, variants := testkit.VaryFields(presence.State{})
 	for path, other := range variants {
 		if a, b := merged(full, other), merged(other, full); a != b {
 			t.Errorf("the result depends on the order of two states that differ in %s: add it to compareStates", path)
@@ -30,7 +30,7 @@ func TestStatesThatDifferInAnyFieldMergeAlikeInBothOrders(t *testing.T) {
 }
 
 func TestMergeFillsEveryFieldOfAUser(t *testing.T) {
-	state, _ := fields.Vary(presence.State{})
+	state, _ := testkit.VaryFields(presence.State{})
 	note := presence.Element{Key: presence.NoteKey, Stamp: presence.Stamp{Version: 1}, Value: presence.Note{Content: "back soon"}}
 	c := Change{Elements: []presence.Element{note}, State: state, Version: 1, Wake: noon, Own: true}
 	var u User

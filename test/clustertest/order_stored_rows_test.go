@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"rollcall/internal/clusterdata"
 	product "rollcall/internal/node"
 	"rollcall/internal/testkit/nodetest/fromconfig"
 )
@@ -12,7 +13,7 @@ import (
 // TestOrderTestWritesEveryKindOfRow fails for a new kind until it has an entry in writtenRows. The order test then fails
 // until one of its valueKinds writes it.
 func TestOrderTestWritesEveryKindOfRow(t *testing.T) {
-	table := fromconfig.Start(t, product.Config{}).Front.Actors.Tables()
+	table := clusterdata.Of(fromconfig.Start(t, product.Config{}).Front.Actors).Table
 	var has []byte
 	for i := range math.MaxUint8 + 1 {
 		prefix := []byte{byte(i)}

@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
+	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
 
@@ -30,7 +32,14 @@ func (c *cluster) read(ctx context.Context, gateway string, as int, users []int)
 		if err != nil {
 			return nil, err
 		}
-		text, err := fetch(ctx, c.http, gateway+"/v1/presence", &request{json: string(body), token: c.issuer.token(as)})
+		var text []byte
+		_ = testkit.Poll(readTime, func() error { // callers that poll can exceed the limit of ten reads a second
+			text, err = fetch(ctx, c.http, gateway+"/v1/presence", &request{json: string(body), token: c.issuer.token(as)})
+			if statusOf(err) == http.StatusTooManyRequests {
+				return err
+			}
+			return nil
+		})
 		if err == nil {
 			err = parseItems(text, items)
 		}

@@ -11,7 +11,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// releaseList has a line with the name and the commit of each release, oldest first. tools/buildrelease reads it too.
+// releaseList has a line with the name, the commit and the number of each release, oldest first. tools/buildrelease reads it too.
 //
 //go:embed releases.txt
 var releaseList string

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/claimsync"
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/source/claimsync"
 	"rollcall/internal/testkit"
 )
 

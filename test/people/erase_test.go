@@ -20,8 +20,8 @@ import (
 	"time"
 
 	"rollcall/client"
-	"rollcall/gateway"
 	"rollcall/internal/directory"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
@@ -49,8 +49,8 @@ type erasureCluster struct {
 }
 
 func (c *erasureCluster) start(i int) {
-	c.nodes[i] = start(c.t, func(cfg *gateway.Config) {
-		cfg.Cluster = &gateway.ClusterConfig{Name: "erasure", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"}
+	c.nodes[i] = start(c.t, func(cfg *product.Config) {
+		cfg.Cluster = &product.ClusterConfig{Name: "erasure", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0"}
 		if i > 0 {
 			m, _ := c.nodes[0].Membership()
 			cfg.Cluster.Join = []string{m.Gossip}

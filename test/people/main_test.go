@@ -19,12 +19,12 @@ import (
 
 	"go.uber.org/goleak"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph"
 	"rollcall/internal/directory"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest"
 	"rollcall/internal/testkit/nodetest/fromconfig"
@@ -89,13 +89,13 @@ func appToken(roles ...string) string {
 }
 
 type node struct {
-	*gateway.Node
+	*product.Node
 	t          *testing.T
 	url, admin string
 }
 
 // start runs a node, which calls adjust unless it is nil. Its directories are off.
-func start(t *testing.T, adjust func(*gateway.Config)) *node {
+func start(t *testing.T, adjust func(*product.Config)) *node {
 	t.Helper()
 	keys := []crypto.PublicKey{signingKey.Public()}
 	verifier, err := auth.New(t.Context(), auth.Config{
@@ -105,7 +105,7 @@ func start(t *testing.T, adjust func(*gateway.Config)) *node {
 		},
 	})
 	testkit.Must(t, err)
-	c := gateway.Config{
+	c := product.Config{
 		Verifier: verifier,
 		Graph:    func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f}) },
 		Log:      slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
@@ -119,8 +119,8 @@ func start(t *testing.T, adjust func(*gateway.Config)) *node {
 }
 
 // plainReceivers selects development mode, in which a subscription's receiver needs no TLS. The issuers stay the same.
-func plainReceivers(t *testing.T) func(*gateway.Config) {
-	return func(c *gateway.Config) {
+func plainReceivers(t *testing.T) func(*product.Config) {
+	return func(c *product.Config) {
 		var err error
 		c.Issuer, err = devissuer.New(devissuer.Config{URL: "http://127.0.0.1/dev", Audience: "rollcall"})
 		testkit.Must(t, err)
@@ -128,10 +128,10 @@ func plainReceivers(t *testing.T) func(*gateway.Config) {
 }
 
 // startPair runs a cluster of two nodes, in which the directory of the home tenant is on.
-func startPair(t *testing.T, adjust ...func(*gateway.Config)) (one, two *node) {
+func startPair(t *testing.T, adjust ...func(*product.Config)) (one, two *node) {
 	member := func(join ...string) *node {
-		return start(t, func(c *gateway.Config) {
-			c.Cluster = &gateway.ClusterConfig{Name: "people", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}
+		return start(t, func(c *product.Config) {
+			c.Cluster = &product.ClusterConfig{Name: "people", Gossip: "127.0.0.1:0", Peer: "127.0.0.1:0", Join: join}
 			for _, f := range adjust {
 				f(c)
 			}

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/limit"
-	"rollcall/test/internal/surface"
+	"rollcall/test/internal/clientinput"
 )
 
 // row is a request to the public listener, and the callers who may make it. In a request, ADA stands for another person,
@@ -128,7 +128,7 @@ func (n *node) try(r row, token string) string {
 	return fmt.Sprintf("%d %s %s", res.StatusCode, res.Header.Get("ETag"), body)
 }
 
-func unlimited(c *gateway.Config) {
+func unlimited(c *product.Config) {
 	c.Limits.Queries = limit.Rate{Count: 1e6, Per: time.Second, Burst: 1e6}
 }
 
@@ -180,7 +180,7 @@ var ownTests = regexp.MustCompile(`^([A-Z]+ )?(/admin/v1/[^t]|/admin/v1/to|/debu
 func TestEveryRouteHasARowOfRights(t *testing.T) {
 	testkit.Slow(t)
 	testkit.NoRace(t)
-	s, err := surface.Read("../../")
+	s, err := clientinput.Read("../../")
 	testkit.Must(t, err)
 	covered := func(matches func(method, path string) bool) bool {
 		return slices.ContainsFunc(rights(), func(r row) bool {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"rollcall/gateway"
+	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 )
 
@@ -164,7 +164,7 @@ var mayConcernAda = regexp.MustCompile(`^GET /[^.$]*$|^GET /(v1.0|beta)/[^$]|ADA
 // observe lives through a secret, and returns all that the viewers get, by viewer and request.
 func observe(t *testing.T, s secret, holds bool) map[string]string {
 	w := &world{}
-	w.node = start(t, func(c *gateway.Config) { unlimited(c); c.Now = w.now }).fill()
+	w.node = start(t, func(c *product.Config) { unlimited(c); c.Now = w.now }).fill()
 	answer, _ := w.send("PATCH", w.admin+"/admin/v1/policy?tenant="+home.String()+"&set="+s.policy, "", "")
 	if !strings.HasPrefix(answer, "200") {
 		t.Fatal(answer)

@@ -14,7 +14,7 @@ import (
 var guards = []string{"One", "All", "caught", "endDrain"}
 
 // guarded are the folders whose goroutines run in nodes and in programs of others.
-var guarded = []string{"cmd/serve", "internal/node", "internal/admin", "internal/histories", "internal/directories", "internal/signin", "gateway", "changefeed", "actors", "cluster", "replication", "persistence", "wheel", "client"}
+var guarded = []string{"cmd/serve", "internal/node", "internal/admin", "internal/clusterdata/clusterhistory", "internal/directory/dirstore", "internal/signin", "gateway", "changefeed", "actors", "cluster", "replication", "persistence", "wheel", "client"}
 
 // unguarded are the functions that start goroutines without a guard, with the reason.
 var unguarded = map[string]string{
@@ -31,8 +31,8 @@ var unguarded = map[string]string{
 	"gateway/wsconn hijackStream":                       "it forgets what it reads",
 	"persistence/internal/badgerdb DB.shutDown":         "the store is closed: with the node, or by a command",
 	"persistence/internal/badgerdb verifier.openTables": "openTable recovers, and the node is not ready yet",
-	"internal/admin/backups Sender.find":                "its timers only cancel; the goroutine that reads the store has a guard",
-	"internal/admin/backups transfer.read":              "it only cancels",
+	"internal/admin Sender.find":                        "its timers only cancel; the goroutine that reads the store has a guard",
+	"internal/admin transfer.read":                      "it only cancels",
 	"internal/signin renewer.close":                     "it only cancels",
 	"wheel Wheel.StartBy":                               "each Fire has a guard",
 }

@@ -8,7 +8,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// privateParsers are the functions that internal/parse is built on. Each accepts only some of the
+// privateParsers are the functions that internal/base/parse is built on. Each accepts only some of the
 // forms of a value, so a route or flag that called one would refuse what others accept.
 var privateParsers = []string{
 	"time.Parse", "time.ParseInLocation", "time.ParseDuration", "time.LoadLocation", "strconv.ParseBool",
@@ -31,7 +31,7 @@ func TestRoutesAndFlagsShareTheirParsers(t *testing.T) {
 		ast.Inspect(s.file, func(n ast.Node) bool {
 			if selector, ok := n.(*ast.SelectorExpr); ok {
 				if x, ok := selector.X.(*ast.Ident); ok && slices.Contains(privateParsers, x.Name+"."+selector.Sel.Name) {
-					t.Errorf("%s: use internal/parse instead of %s.%s", s.at(n.Pos()), x.Name, selector.Sel.Name)
+					t.Errorf("%s: use internal/base/parse instead of %s.%s", s.at(n.Pos()), x.Name, selector.Sel.Name)
 				}
 			}
 			return true

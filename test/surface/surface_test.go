@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/gateway"
+	"rollcall/internal/admin"
 	"rollcall/internal/testkit"
 	"rollcall/load/scenario"
 )
@@ -59,7 +59,7 @@ func TestReleasesKeepTheirNames(t *testing.T) {
 // adminFields are the JSON fields of the admin listener's reports.
 func adminFields() (names []string) {
 	for route, report := range map[string]any{
-		"cluster": gateway.ClusterReport{}, "digests": gateway.DigestReport{}, "check": gateway.CheckLine{}, "drain": gateway.DrainStatus{},
+		"cluster": admin.ClusterReport{}, "digests": admin.DigestReport{}, "check": admin.CheckLine{}, "drain": admin.DrainStatus{},
 	} {
 		names = append(names, fieldsOf("json "+route+" ", reflect.TypeOf(report))...)
 	}

@@ -1,4 +1,5 @@
-// Command apicheck reports the changes that would stop a Go program written against a release from compiling.
+// Command apicheck reports the changes that would stop a Go program written against a release from compiling, and new
+// exported names outside the packages that are meant as API. Each such name would have to be kept for good.
 //
 //	apicheck RELEASE_DIR CURRENT_DIR [PACKAGE...]
 //
@@ -10,6 +11,7 @@
 package main
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"go/types"
@@ -17,14 +19,21 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 
 	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/packages"
 )
 
 // exempt matches the packages without a promise: internal ones, and those of the cluster tests. Other support for tests,
-// such as gatewaytest, has been promised since the second release.
+// such as gatewaytest, has been promised since 0.2.0.
 var exempt = regexp.MustCompile(`/internal(/|$)|^rollcall/test/clustertest(/|$)`)
+
+// mayGrow matches the packages that are meant as API.
+var mayGrow = regexp.MustCompile(`^rollcall/(client|presence|messages)$`)
+
+//go:embed accepted.txt
+var accepted string
 
 // releaseFlags are those of tools/buildrelease, so that the release's packages are found in the build cache.
 var releaseFlags = []string{"-gcflags=rollcall/...=-l -dwarf=false"}
@@ -39,6 +48,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "apicheck:", err)
 		os.Exit(2)
 	}
+	breaks = slices.DeleteFunc(breaks, func(b string) bool { return slices.Contains(strings.Split(accepted, "\n"), b) })
 	for _, b := range breaks {
 		fmt.Println(b)
 	}
@@ -77,8 +87,13 @@ func compare(releaseDir, currentDir string, patterns []string) (breaks []string,
 			breaks = append(breaks, path+": package removed")
 			continue
 		}
-		for _, change := range incompatible(old, current[path]) {
+		for _, change := range refused(old, current[path], mayGrow.MatchString(path)) {
 			breaks = append(breaks, path+": "+change)
+		}
+	}
+	for path := range current {
+		if released[path] == nil {
+			breaks = append(breaks, path+": package added outside an internal folder")
 		}
 	}
 	slices.Sort(breaks)
@@ -118,13 +133,25 @@ func load(dir string, flags, patterns []string) (map[string]*types.Package, erro
 // valueChange matches a constant's new value. Programs still compile, and protocol numbers must be able to rise.
 var valueChange = regexp.MustCompile(`^\w+: value changed from `)
 
-func incompatible(old, current *types.Package) (messages []string) {
+// internalType matches a type that programs cannot name. hiddenTypes compares such types by their members.
+var internalType = regexp.MustCompile(`rollcall/([\w/]+/)?internal/[\w/]+\.`)
+
+// refused returns the incompatible changes, and the added names too unless the package may grow.
+func refused(old, current *types.Package, mayGrow bool) (messages []string) {
 	for _, change := range apidiff.Changes(old, current).Changes {
-		if !change.Compatible && !valueChange.MatchString(change.Message) {
+		added := !mayGrow && strings.HasSuffix(change.Message, ": added") && !internalType.MatchString(change.Message)
+		if added || !change.Compatible && !valueChange.MatchString(change.Message) && !onlyMoved(change.Message) {
 			messages = append(messages, change.Message)
 		}
 	}
 	return messages
+}
+
+// onlyMoved reports whether a change consists of internal types that have moved to other internal packages.
+func onlyMoved(message string) bool {
+	_, change, _ := strings.Cut(internalType.ReplaceAllString(message, "internal."), ": changed from ")
+	was, is, ok := strings.Cut(change, " to ")
+	return ok && was == is && internalType.MatchString(message)
 }
 
 // undoMoves finds each released type that is an alias of an internal type, in the release or now. It declares that type

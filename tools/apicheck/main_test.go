@@ -45,7 +45,7 @@ func TestBreaksAreFoundBehindAliases(t *testing.T) {
 			func Use(Kept) {}`,
 		"c/c.go": usesKept,
 		"a/internal/moved/moved.go": `package moved
-			type Kept struct{ X, Added int }
+			type Kept struct{ X int }
 			type Damaged struct{ X int }`,
 	})
 	got, err := compare(release, current, nil)
@@ -71,7 +71,7 @@ func TestBreaksAreFoundBehindAliasesOfTheRelease(t *testing.T) {
 	}
 	release := withAliases("first", "type Kept struct{ X int }; type Damaged struct{ X, Y int }; func (*Damaged) M() {}")
 	for _, internal := range []string{"first", "second"} {
-		got, err := compare(release, withAliases(internal, "type Kept struct{ X, Added int }; type Damaged struct{ X int }"), nil)
+		got, err := compare(release, withAliases(internal, "type Kept struct{ X int }; type Damaged struct{ X int }"), nil)
 		want := []string{"rollcall/a: Damaged.Y: removed", "rollcall/a: rollcall/internal/first.(*rollcall/a.Damaged).M: removed"}
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("with the types in internal/%s: got %q, %v; want %q", internal, got, err, want)
@@ -88,6 +88,24 @@ func TestBreaksAreFoundInTypesThatProgramsCannotName(t *testing.T) {
 	}
 	got, err := compare(with("func (*Keys) Gone() {}; func (*Keys) Put(...int) {}"), with("func (*Keys) Put(int) {}"), nil)
 	want := []string{"rollcall/a: S.Keys().Gone: removed or changed", "rollcall/a: S.Keys().Put: removed or changed"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestOnlyTheAPIMayGrowAndInternalTypesMayMove(t *testing.T) {
+	with := func(internal, added string) map[string]string {
+		return map[string]string{
+			"a/a.go":           `package a; import i "rollcall/internal/` + internal + `"; type S struct{}; func Use(i.T) {}; ` + added,
+			"client/client.go": "package client; type S struct{}; " + added,
+
+			"internal/" + internal + "/i.go": "package i; type T struct{}",
+		}
+	}
+	current := with("base/moved", "func New() {}; func (S) More() {}")
+	current["b/b.go"] = "package b"
+	got, err := compare(module(t, with("i", "")), module(t, current), nil)
+	want := []string{"rollcall/a: New: added", "rollcall/a: S.More: added", "rollcall/b: package added outside an internal folder"}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

@@ -11,10 +11,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"rollcall/actors/internal/backlog"
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
-	"rollcall/internal/backlog"
 	"rollcall/messages"
 )
 

@@ -9,7 +9,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
-	"rollcall/internal/ending"
+	"rollcall/internal/base/endcause"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/trouter"
@@ -21,10 +21,10 @@ type connection struct {
 	conn       Conn // nil while the client is disconnected
 	epoch      uint32
 	device     presence.Device
-	unwritten  bool         // conn has queued output that needs a Flush
-	lostBy     ending.Cause // why the last connection ended
-	attachedAt int64        // when the latest connection was attached, in unix ms
-	openedAt   int64        // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
+	unwritten  bool           // conn has queued output that needs a Flush
+	lostBy     endcause.Cause // why the last connection ended
+	attachedAt int64          // when the latest connection was attached, in unix ms
+	openedAt   int64          // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
 
 	lostAt      time.Time // when the last connection ended; zero while connected
 	checkAt     time.Time // when the next heartbeat check is due

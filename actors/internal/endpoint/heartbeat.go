@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rollcall/actors/internal/env"
-	"rollcall/internal/ending"
+	"rollcall/internal/base/endcause"
 	"rollcall/shard"
 	"rollcall/wheel"
 )
@@ -68,16 +68,16 @@ func (c *connection) absent() bool { return c.silent() || !c.sleptAt.IsZero() }
 
 // ending returns why the device is absent, or ending.Unknown if it is present. Sleep and silence go first, because the
 // connection often ends as their result.
-func (c *connection) ending() ending.Cause {
+func (c *connection) ending() endcause.Cause {
 	switch {
 	case !c.sleptAt.IsZero():
-		return ending.Asleep
+		return endcause.Asleep
 	case c.silent():
-		return ending.Silent
+		return endcause.Silent
 	case c.conn == nil:
 		return c.lostBy
 	}
-	return ending.Unknown
+	return endcause.Unknown
 }
 
 // onSleep handles a device's report that it sleeps or has woken. A sleeping device's session ends as if the connection

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"rollcall/actors/internal/write"
-	"rollcall/internal/ending"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -48,8 +48,8 @@ const (
 )
 
 // endings has the cause of a device's end for the close reasons after which its lease runs out.
-var endings = map[CloseReason]ending.Cause{
-	CloseSlow: ending.Slow, CloseSilent: ending.Silent, CloseGoingAway: ending.NodeShutdown, CloseProtocol: ending.Refused,
+var endings = map[CloseReason]endcause.Cause{
+	CloseSlow: endcause.Slow, CloseSilent: endcause.Silent, CloseGoingAway: endcause.NodeShutdown, CloseProtocol: endcause.Refused,
 }
 
 // Answer is the result of a client's request.
@@ -83,7 +83,7 @@ type (
 	}
 	detach struct {
 		epoch uint32
-		cause ending.Cause
+		cause endcause.Cause
 	}
 	ack struct {
 		epoch uint32
@@ -243,11 +243,13 @@ func (l *Link) Bye(id uint64) error {
 }
 
 // Closed reports that the connection has ended. The endpoint waits EndpointGrace for the client to reconnect.
-func (l *Link) Closed() { l.ClosedBecause(ending.Unknown) }
+func (l *Link) Closed() { l.ClosedBecause(endcause.Unknown) }
 
 // ClosedBecause is like Closed for a front end that knows the cause. If the client does not return, the user's history
 // names it.
-func (l *Link) ClosedBecause(cause ending.Cause) { l.endpoint.mailbox.PostOwn(detach{l.epoch, cause}) }
+func (l *Link) ClosedBecause(cause endcause.Cause) {
+	l.endpoint.mailbox.PostOwn(detach{l.epoch, cause})
+}
 
 // StampedLink is a Link for one write whose stamp (its place in the order of writes) the front end has already taken
 // with System.NewWrite. In contrast, the methods of Link stamp a write at the time of the call.

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/actors/internal/backlog"
 	"rollcall/actors/internal/env"
-	"rollcall/internal/backlog"
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/shard"
 )
 

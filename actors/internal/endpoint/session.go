@@ -8,7 +8,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )

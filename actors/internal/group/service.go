@@ -20,7 +20,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
 	"rollcall/internal/directory"
-	"rollcall/internal/tally"
+	"rollcall/internal/directory/groupcount"
 	"rollcall/presence"
 )
 
@@ -66,10 +66,10 @@ type Service struct {
 	scheduled map[*Viewer]struct{} // viewers whose requests have changed
 
 	// These fields are used only by the goroutine.
-	tally   tally.Tally
+	tally   groupcount.Tally
 	tenants map[presence.TenantID]*tenant
 	tick    int64
-	window  []tally.Member // scratch space for the members in a watch's window
+	window  []groupcount.Member // scratch space for the members in a watch's window
 }
 
 // tenant holds the watched groups of one tenant.
@@ -82,7 +82,7 @@ type tenant struct {
 
 // group is a watched group.
 type group struct {
-	tally.Group
+	groupcount.Group
 	id        string
 	tenant    *tenant
 	watches   map[*watch]struct{}

@@ -8,7 +8,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/internal/directory"
-	"rollcall/internal/tally"
+	"rollcall/internal/directory/groupcount"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -28,7 +28,7 @@ const (
 type Request struct {
 	Name   string
 	Group  string // a group's ID, or Everybody
-	Window tally.Window
+	Window groupcount.Window
 }
 
 // Frame is one update of a watch.
@@ -36,7 +36,7 @@ type Frame struct {
 	Name string
 	Err  error // if not nil, the watch has ended and the fields below are not set
 
-	tally.Summary
+	groupcount.Summary
 	Complete bool // this is the first frame since the watch was started or replaced
 	Offset   int
 	Order    []string // the MRIs in the window; nil if they have not changed

@@ -4,8 +4,8 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"rollcall/internal/directory/wire"
-	"rollcall/internal/tally"
+	"rollcall/internal/directory"
+	"rollcall/internal/directory/groupcount"
 	"rollcall/presence"
 )
 
@@ -27,7 +27,7 @@ type watch struct {
 	started    bool // the first frame was sent
 	partial    bool // the last frame was full, so some members are still to be sent
 	seesNobody bool
-	summary    tally.Summary
+	summary    groupcount.Summary
 	rows       []row
 	sentAt     int64  // the tick of the last frame
 	revision   uint64 // the group's revision when the client's view was last checked for changes
@@ -70,7 +70,7 @@ func (s *Service) update(w *watch) {
 	g := w.group
 	f := &Frame{Name: w.request.Name, Complete: !w.started, Offset: w.request.Window.Offset}
 	w.seesNobody = w.viewer.conn.SeesNobody()
-	f.Summary, s.window = s.tally.View(&g.Group, tally.Viewer{ID: w.viewer.id, SeesNobody: w.seesNobody}, &w.request.Window, s.window[:0])
+	f.Summary, s.window = s.tally.View(&g.Group, groupcount.Viewer{ID: w.viewer.id, SeesNobody: w.seesNobody}, &w.request.Window, s.window[:0])
 	rows := w.compare(s.window, f)
 	if !w.started || !slices.EqualFunc(rows, w.rows, func(a, b row) bool { return a.mri == b.mri }) {
 		f.Order = make([]string, len(rows))
@@ -88,7 +88,7 @@ func (s *Service) update(w *watch) {
 // compare adds the new and changed members of a window to f, and returns the rows that the client will have after f.
 // Once the frame is full, the returned rows stop before the next new member, and members that have changed keep their
 // old rows. A later frame sends the rest.
-func (w *watch) compare(window []tally.Member, f *Frame) []row {
+func (w *watch) compare(window []groupcount.Member, f *Frame) []row {
 	t, rows, size := w.group.tenant, make([]row, 0, len(window)), 0
 	w.partial = false
 	for i, m := range window {
@@ -99,7 +99,7 @@ func (w *watch) compare(window []tally.Member, f *Frame) []row {
 			continue
 		}
 		entry, _ := t.directory.Person(m.User)
-		p := wire.Person(entry)
+		p := directory.PersonJSON(entry)
 		switch profile := maphash.Comparable(profileSeed, p); {
 		case same && profile == r.profile:
 		case size < MaxFrameBytes:

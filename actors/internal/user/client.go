@@ -10,8 +10,8 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
-	"rollcall/internal/histories"
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
+	"rollcall/internal/clusterdata/clusterhistory"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -20,7 +20,7 @@ import (
 type Client struct {
 	Env       *env.Env
 	Writes    *write.Stamper
-	Histories *histories.Service
+	Histories *clusterhistory.Service
 }
 
 // Publish sends a stamped publish and waits until it is stored.
@@ -106,10 +106,7 @@ func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []p
 // Blocks returns the users whom u has blocked.
 func (c *Client) Blocks(ctx context.Context, u presence.UserID) ([]presence.UserID, error) {
 	all, err := c.blocks(ctx, u)
-	return slices.DeleteFunc(all, func(blocked presence.UserID) bool {
-		_, favourite := presence.FavouriteOf(blocked)
-		return favourite || hidesLastSeen(blocked) || presence.BlockKey(blocked).Setting()
-	}), err
+	return slices.DeleteFunc(all, func(listed presence.UserID) bool { return presence.BlockKey(listed).Kind() != presence.KindBlock }), err
 }
 
 // Favourites returns the favourites of u.

@@ -8,8 +8,8 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster/topology"
-	"rollcall/internal/ending"
-	"rollcall/internal/order"
+	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/order"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -142,7 +142,7 @@ func (d *devices) onGatewaysLost(m *gatewaysLost, now time.Time) (found bool) {
 		gone := slices.Contains(m.names, h.gateway.name)
 		if gone {
 			d.shortenLease(h.endpoint, now, until)
-			d.endings.add(newEnding(h.endpoint, ending.NodeLost, h.gateway.name, now))
+			d.endings.add(newEnding(h.endpoint, endcause.NodeLost, h.gateway.name, now))
 			found = true
 		}
 		return gone

@@ -6,7 +6,7 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -51,7 +51,7 @@ func (u *user) followRenames(now time.Time) {
 		}
 	}
 	var changed []presence.Element
-	for _, e := range r.Kind(presence.KindBlock) {
+	for e := range r.Choices() {
 		if key, renamed := r.renamedKey(e.Key); renamed && e.Live(now) {
 			e.Stamp = order.Successor(e.Stamp)
 			changed = append(changed, presence.Element{Key: e.Key, Stamp: e.Stamp})
@@ -67,8 +67,8 @@ func (u *user) followRenames(now time.Time) {
 func (u *user) vacate(now time.Time) {
 	var removed []presence.Element
 	for _, e := range u.record.Elements() {
-		kind, _ := e.Key.Split()
-		keep := kind == presence.KindBlock && !e.Key.Setting() && !e.Key.Favourite()
+		kind := e.Key.Kind()
+		keep := kind == presence.KindBlock || kind == presence.KindLastSeen
 		switch v := e.Value.(type) {
 		case presence.Preferred:
 			keep = v.Availability == presence.Offline
@@ -84,14 +84,13 @@ func (u *user) vacate(now time.Time) {
 
 // renamedKey returns the key that replaces a block or favourite of a retired id.
 func (r *record) renamedKey(k presence.Key) (presence.Key, bool) {
-	_, name := k.Split()
-	target, err := presence.ParseTarget(name, r.id.Tenant)
-	if err != nil {
+	target, ok := k.Target()
+	if !ok {
 		return "", false
 	}
 	keyOf := presence.BlockKey
-	if favourite, ok := presence.FavouriteOf(target); ok {
-		target, keyOf = favourite, presence.FavouriteKey
+	if k.Kind() == presence.KindFavourite {
+		keyOf = presence.FavouriteKey
 	}
 	to, retired := r.env.Directory(target.Tenant).Successor(target)
 	if !retired {
@@ -145,6 +144,6 @@ func (u *user) onMovedOn(m movedOn) {
 func (u *user) commitDerived(elements []presence.Element, now time.Time) {
 	elements = slices.DeleteFunc(elements, func(e presence.Element) bool { return !u.record.merge(e, now) })
 	if len(elements) > 0 {
-		u.commit(&pendingCommit{elements: elements, blocks: blocksOf(elements)})
+		u.commit(&pendingCommit{elements: elements, choices: choicesOf(elements)})
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"rollcall/actors/internal/write"
 	"rollcall/cluster/topology"
-	"rollcall/internal/ending"
+	"rollcall/internal/base/endcause"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -56,14 +56,14 @@ func (x *endings) note(m *write.Message, now time.Time) {
 		return (c.Op == presence.Lease || c.Op == presence.Put) && c.Key == presence.SessionKey(m.Device)
 	}
 	switch {
-	case m.Ending != ending.Unknown:
+	case m.Ending != endcause.Unknown:
 		x.add(newEnding(m.Device, m.Ending, m.Gateway, now))
 	case x.list != nil && slices.ContainsFunc(m.Mutations, extends):
 		x.remove(func(endpoint string) bool { return endpoint == m.Device })
 	}
 }
 
-func newEnding(endpoint string, cause ending.Cause, gateway string, now time.Time) *messages.Ending {
+func newEnding(endpoint string, cause endcause.Cause, gateway string, now time.Time) *messages.Ending {
 	return &messages.Ending{Endpoint: strings.Clone(endpoint), Cause: uint32(cause), Node: topology.NodeOf(gateway), At: now.UnixMilli()}
 }
 
@@ -76,7 +76,7 @@ func (d *devices) noteExpired(session presence.Element) {
 	}
 	gateway, member := d.record.env.Node.Table().Member(topology.IDOf(session.Stamp.Node))
 	if !member || int64(gateway.Incarnation) > session.Stamp.Version.Millis() {
-		d.endings.add(&messages.Ending{Endpoint: endpoint, Cause: uint32(ending.NodeLost)})
+		d.endings.add(&messages.Ending{Endpoint: endpoint, Cause: uint32(endcause.NodeLost)})
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -128,7 +128,7 @@ func (u *user) onErase(ctx actor.Context, m *messages.Erase) {
 	}
 	elements := len(r.Elements())
 	known := r.version != 0 || elements > 1 || elements == 1 && !erasedBefore || u.watchers.blocksUnknown
-	f := &pendingCommit{waiters: []waiter{{sender: ctx.Sender()}}, replaced: slices.Clone(r.Kind(presence.KindBlock))}
+	f := &pendingCommit{waiters: []waiter{{sender: ctx.Sender()}}, replaced: slices.Collect(r.Choices())}
 	if known {
 		f.waiters[0].stamp, f.erases, f.announceAlways = at, true, true
 	}
@@ -137,7 +137,7 @@ func (u *user) onErase(ctx actor.Context, m *messages.Erase) {
 		f.elements[0] = persistence.FinalErasure(f.elements[0])
 		r.Merge(f.elements[0])
 	}
-	f.blocks = blocksOf(f.elements)
+	f.choices = choicesOf(f.elements)
 	u.devices.ended, u.devices.endings = nil, endings{}
 	u.commit(f)
 	u.settle(u.owner.Now())
@@ -169,6 +169,6 @@ func (r *record) predatesErasure(e presence.Element) bool { return e.Stamp.Versi
 func (u *user) keepErased() {
 	r := &u.record
 	if cleared := r.ClearErased(); len(cleared) > 0 {
-		u.commit(&pendingCommit{elements: cleared, blocks: blocksOf(cleared), erases: true, announceAlways: true, byTime: true})
+		u.commit(&pendingCommit{elements: cleared, choices: choicesOf(cleared), erases: true, announceAlways: true, byTime: true})
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/persistence"

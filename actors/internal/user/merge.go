@@ -32,7 +32,7 @@ func (u *user) onReplicated(c persistence.Commit) {
 			continue // watch lists are not kept in memory
 		}
 		news := r.merge(u.devices.withGrace(e, now), now)
-		blocked = blocked || news && isBlock(e.Key)
+		blocked = blocked || news && e.Key.Choice()
 	}
 	if restored := u.devices.restoreSessions(alive, now); len(restored) > 0 {
 		u.commit(&pendingCommit{elements: restored})
@@ -181,7 +181,7 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 			f.elements = append(f.elements, e)
 		}
 	}
-	f.blocks = blocksOf(f.elements)
+	f.choices = choicesOf(f.elements)
 	f.elements = append(f.elements, u.devices.restoreSessions(alive, now)...)
 	for _, e := range m.Endings {
 		if u.devices.find(e.Endpoint) == nil { // otherwise this owner has newer word from the device's gateway

@@ -20,8 +20,7 @@ var noBlocks blockList
 // blockList returns the user's blocks. The result is cached until watchers.recheck is next called.
 func (w *watchers) blockList() *blockList {
 	r := w.record
-	elements := r.Kind(presence.KindBlock)
-	if len(elements) == 0 {
+	if !r.MayBlock() {
 		return &noBlocks
 	}
 	if w.blocks != nil {
@@ -29,10 +28,9 @@ func (w *watchers) blockList() *blockList {
 	}
 	w.blocks = &blockList{}
 	now := r.env.Now()
-	for i := range elements {
-		_, name := elements[i].Key.Split()
-		viewer, err := presence.ParseTarget(name, r.id.Tenant)
-		if err != nil || viewer.Tenant != r.id.Tenant {
+	for e := range r.Choices() {
+		viewer, _ := e.Key.Target()
+		if e.Key.Kind() != presence.KindBlock || viewer.Tenant != r.id.Tenant {
 			continue
 		}
 		block := r.block(viewer)

@@ -2,7 +2,7 @@ package user
 
 import (
 	"rollcall/actors/internal/interest"
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
 
 	"strconv"
 	"time"
@@ -29,8 +29,7 @@ func (r *record) withheld() bool { return r.Withheld(r.rules()) || r.gone && r.p
 // endedUnseen reports whether e is a source that has ended, and that dates from before the user agreed to be shown.
 func (r *record) endedUnseen(e presence.Element, now time.Time) bool {
 	agreed, _ := r.Get(presence.AgreedKey)
-	kind, _ := e.Key.Split()
-	return r.policy().Rules.OptIn && kind != presence.KindBlock && !e.Live(now) && e.Stamp.Compare(agreed.Stamp) < 0
+	return r.policy().Rules.OptIn && !e.Key.Choice() && !e.Live(now) && e.Stamp.Compare(agreed.Stamp) < 0
 }
 
 // hidesLastSeen reports whether the user or the tenant hides the time of the last activity.

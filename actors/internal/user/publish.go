@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/actors/internal/write"
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -44,8 +44,8 @@ func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 	}
 	if len(f.elements) > 0 {
 		f.elements = append(f.elements, u.record.endSurplus(now)...)
-		f.waiters, f.blocks = []waiter{w}, blocksOf(f.elements)
-		u.renames.due = u.renames.due || len(f.blocks) > 0
+		f.waiters, f.choices = []waiter{w}, choicesOf(f.elements)
+		u.renames.due = u.renames.due || len(f.choices) > 0
 		f.cause = cause{received: m.Received, trace: cmp.Or(w.span.ID(), m.Trace)}
 		u.commit(f)
 	} else {
@@ -71,14 +71,14 @@ func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) 
 		return nil, err
 	}
 	if repeated {
-		return &pendingCommit{elements: r.leaveStamp(ms, at, nil), replaced: r.blocks(ms)}, nil
+		return &pendingCommit{elements: r.leaveStamp(ms, at, nil), replaced: r.choices(ms)}, nil
 	}
 	if err := cmp.Or(u.devices.admit(ms, m.Device, now), r.admitBlocks(ms, now), r.admitPlans(ms, now), r.admitCalendars(ms, now)); err != nil {
 		return nil, err
 	}
 	u.devices.complete(m, ms)
 	r.noteUse()
-	f := &pendingCommit{replaced: r.blocks(ms), clearsErased: r.clearsErased(ms)}
+	f := &pendingCommit{replaced: r.choices(ms), clearsErased: r.clearsErased(ms)}
 	f.elements, err = r.Apply(ms, at, now)
 	if err != nil && (!errors.Is(err, presence.ErrNoSession) || len(ms) != 1 || ms[0].Op != presence.Clear) {
 		return nil, err
@@ -102,7 +102,7 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 		if e, _ := r.Get(ms[i].Key); e.Stamp.Compare(stored) > 0 {
 			stored = e.Stamp
 		}
-		if isBlock(ms[i].Key) {
+		if ms[i].Key.Choice() {
 			// A block's stamp is also the version that the blocked viewer sees, so it must exceed all earlier versions.
 			floor = r.clock.Last()
 		}
@@ -203,71 +203,72 @@ func onlyLeases(m *write.Message) bool {
 }
 
 const (
-	// maxBlocks bounds the number of people whom a user may block.
+	// maxBlocks bounds a user's blocks and favourites together.
 	maxBlocks = 1000
-	// maxBlockKeys bounds the blocks plus the recently lifted ones, whose tombstones stay for keepCleared.
+	// maxBlockKeys bounds those and the plans, with the recently removed ones, whose tombstones stay for keepCleared.
 	maxBlockKeys = 2 * maxBlocks
 )
+
+// countsTowardsBlocks reports whether an element counts towards maxBlocks, and whether towards maxBlockKeys.
+func countsTowardsBlocks(k presence.Key) (listed, named bool) {
+	kind := k.Kind()
+	listed = kind == presence.KindBlock || kind == presence.KindFavourite
+	return listed, listed || kind == presence.KindPlan
+}
 
 // admitBlocks returns an error if the mutations would exceed the limits on blocks. A list that is already too long is
 // kept, and may shrink.
 func (r *record) admitBlocks(ms []presence.Mutation, now time.Time) error {
 	more, keys := 0, 0
 	for i := range ms {
-		if !isBlock(ms[i].Key) || ms[i].Key == presence.LastSeenKey {
-			continue
-		}
+		listed, named := countsTowardsBlocks(ms[i].Key)
 		e, known := r.Get(ms[i].Key)
-		if _, plan := ms[i].Key.PlanID(); !known && (plan || !ms[i].Key.Setting()) {
+		if named && !known {
 			keys++
 		}
-		if ms[i].Op == presence.Put && !e.Live(now) && !ms[i].Key.Setting() {
+		if listed && ms[i].Op == presence.Put && !e.Live(now) {
 			more++
 		}
 	}
 	if more+keys == 0 {
 		return nil
 	}
-	blocks, live := r.Kind(presence.KindBlock), 0
-	for i := range blocks {
-		if blocks[i].Live(now) && !blocks[i].Key.Setting() {
+	live, stored := 0, 0
+	for e := range r.Choices() {
+		listed, named := countsTowardsBlocks(e.Key)
+		if named {
+			stored++
+		}
+		if listed && e.Live(now) {
 			live++
 		}
 	}
 	switch {
 	case more > 0 && live+more > maxBlocks:
 		return messages.ErrBlocks
-	case keys > 0 && len(blocks)+keys > maxBlockKeys:
+	case keys > 0 && stored+keys > maxBlockKeys:
 		return messages.ErrBlocks.With("the user has blocked and unblocked too many people within a day")
 	}
 	return nil
 }
 
-// blocks returns the record's current element for each block that the mutations would change.
-func (r *record) blocks(ms []presence.Mutation) (blocks []presence.Element) {
+// choices returns the record's current element for each choice that the mutations would change.
+func (r *record) choices(ms []presence.Mutation) (choices []presence.Element) {
 	for i := range ms {
-		if isBlock(ms[i].Key) {
+		if ms[i].Key.Choice() {
 			e, _ := r.Get(ms[i].Key)
 			e.Key = ms[i].Key
-			blocks = append(blocks, e)
+			choices = append(choices, e)
 		}
 	}
-	return blocks
+	return choices
 }
 
-// isBlock reports whether k is the key of a block, or of a setting that is stored as a block with a reserved key. Keyed
-// calendars are stored that way too, but isBlock excludes them: they have no effect on who may see the user.
-func isBlock(k presence.Key) bool {
-	kind, _ := k.Split()
-	_, calendar := k.CalendarID()
-	return kind == presence.KindBlock && !calendar
-}
-
-func blocksOf(changed []presence.Element) (blocks []presence.Element) {
+func choicesOf(changed []presence.Element) (choices []presence.Element) {
 	for _, e := range changed {
-		if isBlock(e.Key) {
-			blocks = append(blocks, e)
+		if e.Key.Choice() {
+			choices = append(choices, e)
 		}
 	}
-	return blocks
+	return choices
 }

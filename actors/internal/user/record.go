@@ -12,7 +12,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
-	"rollcall/internal/histories"
+	"rollcall/internal/clusterdata/clusterhistory"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -84,7 +84,7 @@ func (r *record) stampOf(endpoint string) presence.Stamp {
 
 // block returns the stored block element for a viewer. It ignores changes that are not committed yet.
 func (r *record) block(viewer presence.UserID) presence.Element {
-	if len(r.Kind(presence.KindBlock)) == 0 {
+	if !r.MayBlock() {
 		return presence.Element{} // most users block nobody, so avoid building the key
 	}
 	key := presence.BlockKey(viewer)
@@ -203,8 +203,8 @@ type pendingCommit struct {
 	waiters        []waiter
 	adopted        []*adoption
 	elements       []presence.Element // the elements to store; if a key repeats, the last one is the newest
-	blocks         []presence.Element
-	replaced       []presence.Element // the previous values of the changed blocks, oldest first
+	choices        []presence.Element // the elements for which Key.Choice is true
+	replaced       []presence.Element // the previous values of the changed choices, oldest first
 	state          presence.State
 	version        presence.Version
 	announced      bool
@@ -272,7 +272,7 @@ func (u *user) commit(f *pendingCommit) {
 		}
 		r.queued.waiters = append(r.queued.waiters, f.waiters...)
 		r.queued.elements = append(r.queued.elements, f.elements...)
-		r.queued.blocks = append(r.queued.blocks, f.blocks...)
+		r.queued.choices = append(r.queued.choices, f.choices...)
 		r.queued.replaced = append(r.queued.replaced, f.replaced...)
 		r.queued.adopted = append(r.queued.adopted, f.adopted...)
 		r.queued.announceAlways = r.queued.announceAlways || f.announceAlways
@@ -287,7 +287,7 @@ func (u *user) commit(f *pendingCommit) {
 	now := u.owner.Now()
 	r.Compact(now, keepCleared)
 	if cleared := r.ClearErased(); len(cleared) > 0 { // a handoff can bring a marker without tombstones, or elements from before it
-		f.elements, f.blocks = append(f.elements, cleared...), append(f.blocks, blocksOf(cleared)...)
+		f.elements, f.choices = append(f.elements, cleared...), append(f.choices, choicesOf(cleared)...)
 		f.erases, f.announceAlways = true, true
 	}
 	changed := f.elements
@@ -303,10 +303,10 @@ func (u *user) commit(f *pendingCommit) {
 	f.announced = f.announceAlways || state.Visible(r.state)
 	// A block must not give a first version to a user who has never published, because that would reveal the block to
 	// everybody.
-	onlyBlocks := len(f.blocks) > 0 && len(f.blocks) == len(f.elements)
+	onlyChoices := len(f.choices) > 0 && len(f.choices) == len(f.elements)
 	// Clearing elements that never existed must not give an unknown user a first version either.
 	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
-	if f.announced || r.version == 0 && !onlyBlocks && !onlyCleared {
+	if f.announced || r.version == 0 && !onlyChoices && !onlyCleared {
 		// The new version must exceed the policy's, which may have been set in the same millisecond.
 		r.clock.Observe(r.policy().Version)
 		// Use the cluster's latest time and not the local one. Viewers may already have the version of a policy that
@@ -329,7 +329,7 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 		return
 	}
 	r.state, r.version = f.state, f.version
-	if len(f.blocks) > 0 {
+	if len(f.choices) > 0 {
 		u.watchers.recheckBlocks(!f.announced) // apply blocks before the answer is sent, and before any change in the same commit is announced
 	}
 	u.acknowledge(ctx, f, m.copies)
@@ -397,7 +397,7 @@ func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.
 			return e.Key != marker.Key && e.Stamp.Compare(marker.Stamp) <= 0
 		})
 	}
-	if len(f.blocks) > 0 {
+	if len(f.choices) > 0 { // favourites explain no presence
 		changed = slices.DeleteFunc(slices.Clone(changed), func(e presence.Element) bool { return e.Key.Favourite() })
 	}
 	if !u.owner.KeepsHistory || r.policy().History == 0 || id == r.version && (len(changed) == 0 || f.clearsErased) {
@@ -419,7 +419,7 @@ func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.
 	changed = changed[max(len(changed)-maxCauses, 0):]
 	state := f.state
 	state.Note, state.OutOfOfficeMessage = presence.Note{}, ""
-	m := histories.NewSources(u.owner.Node.ID, r.rules(), state, f.version, now)
+	m := clusterhistory.NewSources(u.owner.Node.ID, r.rules(), state, f.version, now)
 	m.Previous, m.Changed = uint64(r.version), uint32(len(changed))
 	m.Unseen = m.Unseen || r.Has(presence.LastSeenKey)
 	for _, e := range changed {
@@ -476,10 +476,10 @@ func (u *user) addSource(m *messages.Sources, e presence.Element) {
 // sources returns the user's current elements and state, from which the admin API explains a presence.
 func (u *user) sources(q *messages.ReadSources) *messages.Sources {
 	r := &u.record
-	m := histories.NewSources(u.owner.Node.ID, r.policy().Rules, r.state, r.version, u.owner.Now())
+	m := clusterhistory.NewSources(u.owner.Node.ID, r.policy().Rules, r.state, r.version, u.owner.Now())
 	m.Incomplete = u.watchers.blocksUnknown
 	for _, e := range r.Elements() {
-		if histories.Wanted(q, e.Key) && !r.endedUnseen(e, u.owner.Now()) {
+		if clusterhistory.Wanted(q, e.Key) && !r.endedUnseen(e, u.owner.Now()) {
 			u.addSource(m, e)
 		}
 	}
@@ -496,7 +496,7 @@ func (r *record) listBlocks(m *messages.ListBlocks) *messages.Blocks {
 	}
 	a := &messages.Blocks{}
 	var users []presence.UserID
-	for _, e := range r.Kind(presence.KindBlock) {
+	for _, e := range r.Kind(presence.KindBlock) { // on the wire the list has all choices, as blocks of reserved users
 		_, rest := e.Key.Split()
 		blocked, err := presence.ParseTarget(rest, r.id.Tenant)
 		if err != nil || !e.Live(now) || string(e.Key) <= m.After {

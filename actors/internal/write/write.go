@@ -14,9 +14,9 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
-	"rollcall/internal/ending"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -251,7 +251,7 @@ type Origin struct {
 	ID       uint64         // increases per device and gateway; owners of earlier releases order publishes by it
 	Again    bool           // the endpoint is re-sending its session, which applies only if the owner has none or one older than Known
 	Known    presence.Stamp // the stamp under which the renewed or repeated session is stored; zero if unknown
-	Ending   ending.Cause   // why the device is absent; zero if it is present or the cause is unknown
+	Ending   endcause.Cause // why the device is absent; zero if it is present or the cause is unknown
 }
 
 // Message builds the *Message for the user's actor with the given stamp. p.Message can be passed as a Request.
@@ -317,7 +317,7 @@ func FromWire(wire *messages.Publish) (m *Message, err error) {
 	m = &Message{
 		Mutations: make([]presence.Mutation, len(wire.Mutations)), Device: wire.Device, Received: wire.Received, Trace: wire.Trace, Write: wire.Write,
 		Origin: Origin{
-			Gateway: wire.Gateway, Attached: wire.Attached, ID: wire.Id, Again: wire.Again, Ending: ending.FromWire(wire.Ending),
+			Gateway: wire.Gateway, Attached: wire.Attached, ID: wire.Id, Again: wire.Again, Ending: endcause.FromWire(wire.Ending),
 			Known: presence.Stamp{Version: presence.Version(wire.Stamp), Node: wire.StampNode},
 		},
 	}

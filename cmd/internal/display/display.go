@@ -245,3 +245,26 @@ func Member(name, id string) string {
 	}
 	return Plain(id + " (" + name + ")")
 }
+
+// LeftOut says how many of the total are shown, unless all are.
+func LeftOut(w io.Writer, shown, total int) {
+	if shown < total {
+		Line(w, "%d of %d are shown: see --limit", shown, total)
+	}
+}
+
+// ShortUser strips the tenant and the "8:orgid:" prefix from a user ID, which gives the form that commands accept.
+func ShortUser(id string) string {
+	_, mri, _ := strings.Cut(id, "/")
+	return strings.TrimPrefix(mri, "8:orgid:")
+}
+
+// Warnings prints each warning on a line that begins with "!".
+func Warnings(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		Line(w, "! %s", warning)
+	}
+}
+
+// Stderr is where a command writes warnings and progress. Kong tells the parameters of Run apart by their types.
+type Stderr io.Writer

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/load/population"
 	"rollcall/load/run"
 	"rollcall/load/scenario"

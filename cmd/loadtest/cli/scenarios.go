@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"rollcall/cmd/serve"
 	"rollcall/load/identity"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
@@ -94,12 +93,8 @@ func (i *Issuer) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	tester := Command
-	if serve.Program() == "rollcall" {
-		tester = "rollcall " + Command
-	}
-	_, err = fmt.Fprintf(out, "nodes    %[4]s serve --issuer %[1]s --audience %[2]s ...\nload     %[5]s run NAME --target URL --issuer %[1]s --issuer-key %[3]s --audience %[2]s\n",
-		s.URL, i.Audience, i.Key, serve.Program(), tester)
+	_, err = fmt.Fprintf(out, "nodes    rollcall serve --issuer %[1]s --audience %[2]s ...\nload     rollcall loadtest run NAME --target URL --issuer %[1]s --issuer-key %[3]s --audience %[2]s\n",
+		s.URL, i.Audience, i.Key)
 	if err == nil {
 		<-ctx.Done()
 	}

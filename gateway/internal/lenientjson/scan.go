@@ -17,7 +17,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 )
 
 // decoder is a pooled JSON tokenizer. It reads from a bytes.Buffer because jsontext does not copy such input.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"rollcall/internal/spelling"
+	"rollcall/internal/base/parse"
 	"rollcall/messages"
 )
 
@@ -163,5 +163,5 @@ func near(a, b string) bool {
 	if len(a) > len(b)+slips || len(b) > len(a)+slips {
 		return false
 	}
-	return spelling.Distance(a, b) <= slips
+	return parse.EditDistance(a, b) <= slips
 }

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"rollcall/internal/agent/statefile"
-	"rollcall/internal/refresh"
+	"rollcall/internal/base/refreshtoken"
 )
 
 // longestReuse is the age after which a token is no longer reused, whatever lifetime the provider has stated. That
@@ -113,8 +113,8 @@ func (t *Tokens) refresh(ctx context.Context) error {
 // redeem returns the provider's answer to the refresh token. If the provider wants scopes and g has none, it takes those
 // with which agents sign in at server.
 func (g *Grant) redeem(ctx context.Context, server string) (*oauth2.Token, error) {
-	token, err := refresh.Redeem(ctx, g.oauth(), g.RefreshToken)
-	if g.Scopes != nil || !refresh.MayBeAboutScope(err) {
+	token, err := refreshtoken.Redeem(ctx, g.oauth(), g.RefreshToken)
+	if g.Scopes != nil || !refreshtoken.MayBeAboutScope(err) {
 		return token, err
 	}
 	p, errServer := ProviderOf(ctx, server)
@@ -122,5 +122,5 @@ func (g *Grant) redeem(ctx context.Context, server string) (*oauth2.Token, error
 		return nil, cmp.Or(errServer, err)
 	}
 	g.Scopes = discovery{}.scopes(p.Scopes)
-	return refresh.Redeem(ctx, g.oauth(), g.RefreshToken)
+	return refreshtoken.Redeem(ctx, g.oauth(), g.RefreshToken)
 }

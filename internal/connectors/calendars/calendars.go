@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/base/parse"
 	"rollcall/internal/connectors"
-	"rollcall/internal/parse"
 )
 
 // Settings are the settings that all calendar connectors have.

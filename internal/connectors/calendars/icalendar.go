@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"rollcall/client"
+	"rollcall/internal/base/parse"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/ical"
-	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/base/pause"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars/remote"
-	"rollcall/internal/pause"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/base/pause"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars/calendartest"
 	"rollcall/internal/connectors/calendars/remote"
-	"rollcall/internal/pause"
 	"rollcall/presence"
 )
 

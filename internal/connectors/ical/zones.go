@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 )
 
 // zone is a time zone.

@@ -12,8 +12,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"rollcall/client"
+	"rollcall/internal/base/pause"
 	"rollcall/internal/connectors"
-	"rollcall/internal/pause"
 	"rollcall/messages"
 	"rollcall/panics"
 )

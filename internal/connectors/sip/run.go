@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/base/pause"
 	"rollcall/internal/connectors"
-	"rollcall/internal/connectors/sip/link"
+	"rollcall/internal/connectors/sip/exchange"
 	"rollcall/internal/connectors/sip/subscriber"
-	"rollcall/internal/pause"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 // run is one run of a connector. It connects the directory, the subscriber, the link and the publisher.
 type run struct {
 	env       *connectors.Env
-	link      link.Config
+	link      exchange.Config
 	plan      numberPlan
 	publisher *publisher
 	metrics   *metrics
@@ -143,7 +143,7 @@ func (r *run) publish(ctx context.Context, s client.Source) error {
 
 // connect makes a connection and uses it until ctx is done or the subscriptions must be made anew.
 func (r *run) connect(ctx context.Context) error {
-	l, err := link.Dial(ctx, r.link)
+	l, err := exchange.Dial(ctx, r.link)
 	if err != nil {
 		return err
 	}
@@ -211,7 +211,7 @@ func asError(text string) error {
 // session is the use of one link.
 type session struct {
 	run      *run
-	link     *link.Link
+	link     *exchange.Link
 	ctx      context.Context // the context of the session's requests
 	cancel   context.CancelCauseFunc
 	requests sync.WaitGroup // the running requests; the subscriber limits how many there are
@@ -240,7 +240,7 @@ func (s *session) serve(ctx context.Context, leaving bool) error {
 		case <-s.run.wake:
 		case <-timer.C:
 		case <-s.link.Closed():
-			return link.ErrClosed
+			return exchange.ErrClosed
 		case <-s.ctx.Done():
 			return context.Cause(s.ctx)
 		case <-ctx.Done():

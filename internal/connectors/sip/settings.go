@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"rollcall/internal/connectors"
-	"rollcall/internal/connectors/sip/link"
+	"rollcall/internal/connectors/sip/exchange"
 )
 
 // Type is the connector type "sip".
@@ -77,8 +77,8 @@ func (c *Connector) numberPlan() (plan numberPlan, err error) {
 	return plan, nil
 }
 
-func (c *Connector) linkConfig() (link.Config, error) {
-	cfg := link.Config{Transport: strings.ToLower(c.Transport), User: c.User, AuthUser: cmp.Or(c.AuthUser, c.User), Password: c.PasswordFile.Read}
+func (c *Connector) linkConfig() (exchange.Config, error) {
+	cfg := exchange.Config{Transport: strings.ToLower(c.Transport), User: c.User, AuthUser: cmp.Or(c.AuthUser, c.User), Password: c.PasswordFile.Read}
 	defaultPort, known := map[string]string{"udp": "5060", "tcp": "5060", "tls": "5061"}[cfg.Transport]
 	if !known {
 		return cfg, connectors.Invalid("transport", "%q is not udp, tcp or tls", c.Transport)

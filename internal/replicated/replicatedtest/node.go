@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
-	"rollcall/internal/inbound"
-	"rollcall/internal/order"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
 	"rollcall/internal/replicated"
 	"rollcall/internal/testkit"
 	"rollcall/messages"

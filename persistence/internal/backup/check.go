@@ -10,7 +10,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/quarantine"

@@ -12,7 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/persistence/internal/datadir"
 )
 

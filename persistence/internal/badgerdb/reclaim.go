@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/persistence/internal/datadir"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/persistence/internal/kv"

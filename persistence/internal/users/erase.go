@@ -7,7 +7,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
-	"rollcall/internal/order"
+	"rollcall/internal/base/order"
 	"rollcall/persistence/internal/erasure"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/writer"

@@ -10,7 +10,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"rollcall/internal/recent"
+	"rollcall/internal/base/recent"
 	"rollcall/messages"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/writer"

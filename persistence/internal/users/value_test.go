@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/internal/fields"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/writer"
@@ -124,7 +124,7 @@ func BenchmarkReadBack(b *testing.B) {
 // mergeInto skips the write if it finds the user unchanged. A field that it does not compare, or that entry or
 // readStored omits, would lose updates.
 func TestChangeOfAnySingleFieldIsStored(t *testing.T) {
-	state, variants := fields.Vary(presence.State{})
+	state, variants := testkit.VaryFields(presence.State{})
 	base := merge.Change{State: state, Version: atNoon, Wake: noon, Own: true}
 	changes := map[string]func(*userWrite){
 		"Record":  func(c *userWrite) { c.merge.Elements = []presence.Element{session("desk")} },

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"rollcall/internal/testkit"
-	"rollcall/test/internal/surface"
+	"rollcall/test/internal/clientinput"
 )
 
 func TestBehindRoundRobin(t *testing.T) {
@@ -58,7 +58,7 @@ func pausedNode(c *client) {
 
 // checkCoverage fails for each route that a node has not answered in a story.
 func checkCoverage(c *client) {
-	s, err := surface.Read("../../../")
+	s, err := clientinput.Read("../../../")
 	testkit.Must(c.t, err)
 	if len(s.Routes) < 20 || len(s.Graph) < 20 {
 		c.t.Fatalf("only %d routes and %d paths of Graph were found in the source", len(s.Routes), len(s.Graph))

@@ -14,12 +14,12 @@ import (
 
 	"rollcall/internal/testkit"
 	"rollcall/messages"
-	"rollcall/test/internal/surface"
+	"rollcall/test/internal/clientinput"
 )
 
 // sent is what plans have sent, by the names of a surface.
 type sent struct {
-	surface.Surface
+	clientinput.Surface
 	proto    map[string]string // fields of the binary subprotocol
 	requests map[string]*http.Request
 	paths    map[string]bool // of Microsoft Graph, as its table has them
@@ -27,8 +27,8 @@ type sent struct {
 
 // unsent are names of the source that nobody sends, with the reason.
 var unsent = map[string]string{
-	"/scim/":                        "it concerns no presence: the tests of internal/scim send it",
-	"POST /admin/v1/directory/sync": "it needs an LDAP server: the tests of internal/ldapsync run it",
+	"/scim/":                        "it concerns no presence: the tests of internal/directory/source/scim send it",
+	"POST /admin/v1/directory/sync": "it needs an LDAP server: the tests of internal/directory/source/ldapsync run it",
 	"/dev/":                         "tokens of the development mode: the nodes have an issuer",
 	"GET /admin/v1/config":          "settings, not people's data: the tests of cmd/node send it",
 	"POST /admin/v1/reload":         "the same",
@@ -43,7 +43,7 @@ var unsent = map[string]string{
 	"GET /assets/":                  "the same",
 	"/session/":                     "the page's sign-in: the tests of internal/signin send it",
 	"GET /session/config":           "the same",
-	"POST /dev/company":             "the page in development mode: the tests of internal/company send it",
+	"POST /dev/company":             "the page in development mode: the tests of internal/directory/democompany send it",
 	"GET /v1/openapi.json":          "a fixed document: clustertest/contract asks for it",
 	"GET /v1/frames.schema.json":    "the same",
 	"rollcall.v1.Note.published":    "nodes set it",
@@ -127,7 +127,7 @@ func init() {
 func TestEverythingIsSent(t *testing.T) {
 	testkit.Slow(t)
 	testkit.NoRace(t)
-	s, err := surface.Read("../../../")
+	s, err := clientinput.Read("../../../")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func TestEverythingIsSent(t *testing.T) {
 }
 
 func newSent() *sent {
-	return &sent{Surface: surface.Surface{Fields: map[string]string{}, Frames: map[string]string{}, Sources: map[string]string{}}, proto: map[string]string{}, requests: map[string]*http.Request{}, paths: map[string]bool{}}
+	return &sent{Surface: clientinput.Surface{Fields: map[string]string{}, Frames: map[string]string{}, Sources: map[string]string{}}, proto: map[string]string{}, requests: map[string]*http.Request{}, paths: map[string]bool{}}
 }
 
 func (s *sent) add(t *testing.T, plan []Call) {
@@ -246,7 +246,7 @@ func (s *sent) set(m protoreflect.Message) {
 }
 
 // missing names what a surface has and nobody has sent.
-func (s *sent) missing(of *surface.Surface) (out []string) {
+func (s *sent) missing(of *clientinput.Surface) (out []string) {
 	complain := func(what, name, where string) {
 		if unsent[name] == "" {
 			out = append(out, what+" "+name+" ("+where+") is never sent")

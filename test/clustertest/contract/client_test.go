@@ -17,8 +17,8 @@ import (
 
 	"github.com/coder/websocket"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/node"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest/fromflags"
 )
@@ -54,7 +54,7 @@ func newClient(t *testing.T, dir string, args ...string) *client {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*maxWait)
 	t.Cleanup(cancel)
 	c := &client{t: t, ctx: ctx, node: startNode(t, dir, "node", args...), routes: http.NewServeMux(), seen: map[string]bool{}}
-	c.issuerConfig = devissuer.Config{KeyFile: filepath.Join(dir, "key"), URL: c.node.URL + "/dev", Audience: gateway.Audience}
+	c.issuerConfig = devissuer.Config{KeyFile: filepath.Join(dir, "key"), URL: c.node.URL + "/dev", Audience: node.Audience}
 	if slices.Contains(args, "--cluster=contract") {
 		c.issuerConfig.Name = "urn:rollcall:development:contract"
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/internal/ldapsync/ldaptest"
+	"rollcall/internal/directory/source/ldapsync/ldaptest"
 	"rollcall/internal/testkit"
 )
 

@@ -12,13 +12,12 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/gateway"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/explain"
 	"rollcall/internal/admin"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
-	"rollcall/test/internal/surface"
+	"rollcall/test/internal/clientinput"
 )
 
 const root = "../../../"
@@ -77,7 +76,7 @@ func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
 	testkit.Slow(t)
 	testkit.NoRace(t)
 	d := readDescription(t)
-	s, err := surface.Read(root)
+	s, err := clientinput.Read(root)
 	testkit.Must(t, err)
 	for pattern, where := range s.Routes {
 		mux := http.NewServeMux()
@@ -97,7 +96,7 @@ func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
 func TestEveryQueryParameterIsDescribed(t *testing.T) {
 	testkit.NoRace(t)
 	c := newClient(t, t.TempDir())
-	source := readSource(t, "internal/admin/api.go", "internal/admin/backups.go", "internal/admin/directory.go", "internal/admin/connectors.go", "gateway/native/ignored.go")
+	source := readSource(t, "internal/admin/api.go", "internal/admin.go", "internal/admin/directory.go", "internal/admin/connectors.go", "gateway/native/ignored.go")
 	for pattern, operation := range c.api.operations() {
 		declared := strings.Join(submatches(`"`+regexp.QuoteMeta(pattern)+`"(.*)`, source), " ")
 		read := submatches(`"(\w+)\.*"`, declared)
@@ -196,9 +195,9 @@ func TestReportsHaveTheFieldsOfTheirTypes(t *testing.T) {
 	testkit.NoRace(t)
 	d := readDescription(t)
 	for _, report := range []any{
-		gateway.CheckLine{}, gateway.ClusterReport{}, gateway.ConnectionsReport{}, gateway.DeliveryReport{}, gateway.DevicesReport{},
-		gateway.DiagnosisReport{}, gateway.DigestReport{}, gateway.DrainStatus{}, gateway.EraseReport{}, gateway.ForgetReport{},
-		gateway.ReloadReport{}, gateway.RevocationsReport{}, gateway.RevokeReport{}, gateway.TopReport{},
+		admin.CheckLine{}, admin.ClusterReport{}, admin.ConnectionsReport{}, admin.DeliveryReport{}, admin.DevicesReport{},
+		admin.DiagnosisReport{}, admin.DigestReport{}, admin.DrainStatus{}, admin.EraseReport{}, admin.ForgetReport{},
+		admin.ReloadReport{}, admin.RevocationsReport{}, admin.RevokeReport{}, admin.TopReport{},
 		admin.PurgeReport{}, admin.KeysReport{}, admin.KeyChangeReport{}, admin.DirectoryReport{}, admin.PersonReport{}, admin.ImportReport{},
 	} {
 		compareType(t, d, schemas.at(reflect.TypeOf(report).Name()), reflect.TypeOf(report))

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rollcall/internal/rawsocket"
+	"rollcall/internal/base/rawsocket"
 )
 
 // socket is a connection whose Read and tryWrite use raw system calls, to avoid waking Go's monitor thread.

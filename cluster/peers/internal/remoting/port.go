@@ -29,7 +29,7 @@ import (
 
 	"rollcall/cluster/peers/internal/link"
 	"rollcall/cluster/ratelog"
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 	"rollcall/messages"
 )
 

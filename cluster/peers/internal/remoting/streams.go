@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/base/pause"
 )
 
 // streams intercepts the outgoing gRPC streams to work around protoactor's writer. The writer cannot abandon a

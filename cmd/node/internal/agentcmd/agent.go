@@ -22,12 +22,12 @@ import (
 
 // Command lists the subcommands for kong.
 type Command struct {
-	Start     Run       `cmd:"" name:"run" default:"withargs" help:"Run the agent in the foreground. This is what agent does without a subcommand."`
-	Login     Login     `cmd:"" help:"Sign in, with a code in the browser or with a personal key."`
-	Logout    Logout    `cmd:"" help:"Delete the sign-in from this computer."`
-	Install   Install   `cmd:"" help:"Start the agent now and at each login to the desktop."`
-	Uninstall Uninstall `cmd:"" help:"Stop the agent, and no longer start it at login."`
-	Status    Status    `cmd:"" help:"Show whether the agent is connected, what it senses, and by which means."`
+	Start     Run       `cmd:"" name:"run" default:"withargs" help:"Run the agent in the foreground. This is what agent does without a subcommand." example:"agent run --microphone"`
+	Login     Login     `cmd:"" help:"Sign in, with a code in the browser or with a personal key." example:"agent login presence.example.com"`
+	Logout    Logout    `cmd:"" help:"Delete the sign-in from this computer." example:"agent logout"`
+	Install   Install   `cmd:"" help:"Start the agent now and at each login to the desktop." example:"agent install"`
+	Uninstall Uninstall `cmd:"" help:"Stop the agent, and no longer start it at login." example:"agent uninstall"`
+	Status    Status    `cmd:"" help:"Show whether the agent is connected, what it senses, and by which means." example:"agent status"`
 }
 
 // Place holds the flag that all subcommands have.

@@ -14,7 +14,7 @@ import (
 
 	"rollcall/cmd/internal/display"
 	"rollcall/internal/agent/account"
-	"rollcall/internal/parse"
+	"rollcall/internal/base/parse"
 	"rollcall/messages"
 )
 

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"rollcall/cmd/internal/display"
-	"rollcall/cmd/node/internal/backupfile"
+	"rollcall/cmd/node/internal/backupcmd/backupfile"
 	"rollcall/persistence"
 	"rollcall/shard"
 )
 
-// Coverage describes what a backup of running nodes leaves out.
-type Coverage struct {
+// coverage describes what a backup of running nodes leaves out.
+type coverage struct {
 	missing map[string]string // by id, the names of the members that store users and have no part
 	// NotReady says why a node that was asked may not know all members. It counts only for parts of earlier releases.
 	NotReady string
@@ -24,22 +24,22 @@ type Coverage struct {
 	unsettled int  // the number of shards of which no part has a current copy
 }
 
-// Judge returns what the parts of one or more backups leave out, by what they say about themselves and their cluster.
-func Judge(parts []persistence.BackupHead) (c Coverage) {
+// judge returns what the parts of one or more backups leave out, by what they say about themselves and their cluster.
+func judge(parts []persistence.BackupHead) (c coverage) {
 	c.Add(parts)
 	return c
 }
 
-func judgeScanned(parts []backupfile.Part) Coverage {
+func judgeScanned(parts []backupfile.Part) coverage {
 	heads := make([]persistence.BackupHead, len(parts))
 	for i, p := range parts {
 		heads[i] = p.BackupHead
 	}
-	return Judge(heads)
+	return judge(heads)
 }
 
 // Expect notes a member that stores users.
-func (c *Coverage) Expect(id, name string) {
+func (c *coverage) Expect(id, name string) {
 	if c.missing == nil {
 		c.missing = map[string]string{}
 	}
@@ -47,7 +47,7 @@ func (c *Coverage) Expect(id, name string) {
 }
 
 // Add notes all parts of the backup. A part that does not say what it covers counts as current.
-func (c *Coverage) Add(parts []persistence.BackupHead) {
+func (c *coverage) Add(parts []persistence.BackupHead) {
 	var settled shard.Set
 	table, unknown := false, false
 	for _, p := range parts {
@@ -75,19 +75,19 @@ func (c *Coverage) Add(parts []persistence.BackupHead) {
 }
 
 // Judged reports whether any part says what it covers. Those of stopped nodes and earlier releases do not.
-func (c Coverage) Judged() bool { return c.judged }
+func (c coverage) Judged() bool { return c.judged }
 
 // Complete reports whether the backup has every change that was acknowledged before it began. One member may be missing
 // if a change is acknowledged only when two have it.
-func (c Coverage) Complete() bool {
+func (c coverage) Complete() bool {
 	return (len(c.missing) == 0 || len(c.missing) == 1 && !c.ackAlone) && c.NotReady == "" && !c.noTable && c.unsettled == 0
 }
 
 // LacksMember reports whether a member that stores users has no part.
-func (c Coverage) LacksMember() bool { return len(c.missing) > 0 }
+func (c coverage) LacksMember() bool { return len(c.missing) > 0 }
 
 // Verdict says in a sentence or two whether the backup is complete.
-func (c Coverage) Verdict() string {
+func (c coverage) Verdict() string {
 	var labels []string
 	for id, name := range c.missing {
 		labels = append(labels, display.Member(name, id))

@@ -6,13 +6,12 @@ import (
 	"io"
 
 	"rollcall/cmd/internal/display"
-	"rollcall/cmd/node/internal/backupfile"
-	"rollcall/cmd/node/internal/rowcount"
+	"rollcall/cmd/node/internal/backupcmd/backupfile"
 )
 
-// Verify checks each named backup without restoring it, and describes its content on out. It goes on after a bad
+// verifyAll checks each named backup without restoring it, and describes its content on out. It goes on after a bad
 // backup, and returns the errors of all.
-func Verify(ctx context.Context, in *backupfile.Inputs, names []string, cluster string, out io.Writer) (err error) {
+func verifyAll(ctx context.Context, in *backupfile.Inputs, names []string, cluster string, out io.Writer) (err error) {
 	for _, name := range names {
 		err = errors.Join(err, verify(ctx, in, name, cluster, display.NewProgress(out)))
 	}
@@ -24,7 +23,7 @@ func verify(ctx context.Context, in *backupfile.Inputs, name, cluster string, m 
 	if err != nil {
 		return err
 	}
-	var rows rowcount.Counter
+	var rows rowCounter
 	parts, err := in.Scan(ctx, name, backupfile.Visitor{Row: rows.Add})
 	if err != nil {
 		return err

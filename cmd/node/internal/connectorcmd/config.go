@@ -1,7 +1,3 @@
-// Package connectorcmd implements the command that runs connectors, and its subcommands.
-//
-// It owns their flags and output, and turns the configuration file into connectors. It stores nothing and knows no type
-// of connector by name.
 package connectorcmd
 
 import (
@@ -14,7 +10,7 @@ import (
 	"rollcall/client"
 	"rollcall/cmd/settings"
 	"rollcall/internal/connectors"
-	"rollcall/internal/connectors/builtin"
+
 	"rollcall/internal/connectors/runner"
 	"rollcall/messages"
 )
@@ -34,7 +30,7 @@ type config struct {
 // Check reports whether a configuration file has settings for connectors, and returns the mistakes in them, each with its
 // line.
 func Check(path string) (found bool, err error) {
-	c, err := load(path, builtin.Types)
+	c, err := load(path, connectorTypes)
 	return len(c.entries)+len(c.Server) > 0 || c.KeyFile != "" || c.Listen != "", err
 }
 

@@ -15,15 +15,15 @@ import (
 	"rollcall/client"
 	"rollcall/cmd/serve"
 	"rollcall/internal/connectors"
-	"rollcall/internal/connectors/builtin"
+
 	"rollcall/internal/connectors/runner"
 )
 
 // Command holds the subcommands of the connectors command.
 type Command struct {
-	Run    Run    `cmd:"" default:"withargs" help:"Run the connectors of a configuration file. This is what the command does without a subcommand."`
-	Status Status `cmd:"" help:"Show whether each connector works, and with whom it has problems."`
-	Forget Forget `cmd:"" help:"Remove a connector that will not run again from the status."`
+	Run    Run    `cmd:"" default:"withargs" help:"Run the connectors of a configuration file. This is what the command does without a subcommand." example:"connectors run --config connectors.yaml"`
+	Status Status `cmd:"" help:"Show whether each connector works, and with whom it has problems." example:"connectors status"`
+	Forget Forget `cmd:"" help:"Remove a connector that will not run again from the status." example:"connectors forget phones"`
 }
 
 const (
@@ -46,7 +46,7 @@ type Run struct {
 
 // Run runs the connectors until ctx is done.
 func (r *Run) Run(ctx context.Context) error {
-	c, err := r.load(builtin.Types)
+	c, err := r.load(connectorTypes)
 	if err != nil {
 		return err
 	}

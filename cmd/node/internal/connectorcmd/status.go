@@ -14,7 +14,7 @@ import (
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/internal/admin"
-	"rollcall/internal/connectorstore"
+	"rollcall/internal/replicated/connectorstore"
 )
 
 // Status holds the flags of the connectors status command.

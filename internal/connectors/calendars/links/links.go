@@ -15,10 +15,10 @@ import (
 	"strings"
 
 	"rollcall/client"
+	"rollcall/internal/base/outbound"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/calendars/remote"
-	"rollcall/internal/outbound"
 )
 
 // Type describes the connector.

@@ -14,10 +14,11 @@ import (
 	"rollcall/client"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
-	"rollcall/internal/apikey"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/internal/replicated/apikey"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
@@ -34,7 +35,7 @@ func TestTwoConnectorsAndANode(t *testing.T) {
 		}
 		return api
 	}
-	_, key, err := n.Front.Actors.Keys().Create(t.Context(), apikey.Spec{
+	_, key, err := clusterdata.Of(n.Front.Actors).Keys.Create(t.Context(), apikey.Spec{
 		Tenant: devissuer.HomeTenant, Name: "connectors", Scopes: []string{"Presence.Sources.ReadWrite.All", "Presence.CalendarLinks.Read.All"},
 	})
 	if err != nil {
@@ -116,7 +117,7 @@ func TestAPersonWhoIsRemovedOrErasedLeavesNothing(t *testing.T) {
 	link, err := alice.Connectors().AddLink(t.Context(), "https://calendar.example.com/a.ics")
 	must(link, err)
 	operate("DELETE", "directory/people?user=alice", "")
-	if parts, err := n.Front.Actors.Connectors().LinkParts(devissuer.HomeTenant, n.Front.Directory.Of(devissuer.HomeTenant), nil); len(parts) > 0 || err != nil {
+	if parts, err := clusterdata.Of(n.Front.Actors).Connectors.LinkParts(devissuer.HomeTenant, n.Front.Directory.Of(devissuer.HomeTenant), nil); len(parts) > 0 || err != nil {
 		t.Errorf("after the removal from the directory, the links are %v, %v", parts, err)
 	}
 

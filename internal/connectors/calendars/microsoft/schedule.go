@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/base/parse"
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/calendars/remote"
-	"rollcall/internal/parse"
 	"rollcall/presence"
 )
 

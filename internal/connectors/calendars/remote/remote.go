@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/base/outbound"
 	"rollcall/internal/connectors/ical"
-	"rollcall/internal/outbound"
 )
 
 const (

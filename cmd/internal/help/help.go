@@ -1,0 +1,146 @@
+// Package help formats the help of the programs, and suggests a command for a mistyped one. It runs no command.
+//
+// It reads three tags of a command beside those of kong:
+//
+//	detail   sentences for the command's own help, after the one line of the tag help
+//	example  a command line without the program's name; it may be repeated
+//	flags    the only flags of its parent that a subcommand reads, separated by commas
+package help
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+
+	"rollcall/internal/base/parse"
+)
+
+// Options returns the options of a parser whose help this package formats.
+func Options() []kong.Option {
+	return []kong.Option{kong.Help(show), kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true})}
+}
+
+// Examples returns the command lines of a command's examples. program is the name with which they begin.
+func Examples(program string, command *kong.Node) (lines []string) {
+	for _, arguments := range command.Tag.GetAll("example") {
+		lines = append(lines, program+" "+arguments)
+	}
+	return lines
+}
+
+// Description returns what a command does, in full sentences.
+func Description(command *kong.Node) string {
+	return strings.TrimSpace(command.Help + " " + command.Tag.Get("detail"))
+}
+
+func show(options kong.HelpOptions, k *kong.Context) error {
+	command := k.Selected()
+	switch {
+	case command != nil && command.Parent.DefaultCmd == command && !named(k, command):
+		return showParent(options, k, command.Parent)
+	case command == nil:
+		return showParent(options, k, k.Model.Node)
+	}
+	if only := command.Tag.Get("flags"); only != "" {
+		for _, f := range command.Parent.Flags {
+			f.Hidden = !slices.Contains(strings.Split(only, ","), f.Name)
+		}
+	}
+	command.Detail = command.Tag.Get("detail")
+	if examples := Examples(k.Model.Name, command); len(examples) > 0 {
+		command.Detail += "\n\nFor example:\n\n  " + strings.Join(examples, "\n  ")
+	}
+	return kong.DefaultHelpPrinter(options, k)
+}
+
+// named reports whether the command line names a default command, or only implies it.
+func named(k *kong.Context, command *kong.Node) bool { return slices.Contains(k.Args, command.Name) }
+
+// showParent prints the help of a command whose default subcommand was not named, or that of the program.
+func showParent(options kong.HelpOptions, k *kong.Context, parent *kong.Node) error {
+	if parent == k.Model.Node && len(parent.Children) > 0 && parent.Children[0].Group != nil {
+		return overview(k.Stdout, k.Model)
+	}
+	k.Path = slices.DeleteFunc(k.Path, func(p *kong.Path) bool { return p.Command != nil && p.Command.Parent == parent })
+	if parent == k.Model.Node {
+		return kong.DefaultHelpPrinter(options, k)
+	}
+	return show(options, k)
+}
+
+// overview lists the top-level commands under the headings of their groups, one line each.
+func overview(w io.Writer, program *kong.Application) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s\n\nUsage: %s COMMAND [FLAGS]\n", program.Help, program.Name)
+	heading := ""
+	for _, command := range program.Children {
+		if command.Hidden {
+			continue
+		}
+		if command.Group.Title != heading {
+			heading = command.Group.Title
+			fmt.Fprintf(&b, "\n%s\n", heading)
+		}
+		fmt.Fprintf(&b, "  %-18s %s\n", command.Name, command.Help)
+	}
+	fmt.Fprintf(&b, "\nRun \"%s help COMMAND\" for a command's flags and examples.\n", program.Name)
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// usageStatus is the exit status with which kong ends a wrong command line.
+const usageStatus = 80
+
+// ExitOnUnknownCommand ends the program with a suggestion if args, which the parser has refused, name no command.
+func ExitOnUnknownCommand(parser *kong.Kong, args []string) {
+	if err := unknownCommand(parser.Model, args); err != nil {
+		parser.Errorf("%s", err)
+		parser.Exit(usageStatus)
+	}
+}
+
+// unknownCommand returns an error if args have a word in the place of a command that is none. It names the nearest one.
+func unknownCommand(program *kong.Application, args []string) error {
+	parent := program.Node
+	for _, word := range args {
+		if len(parent.Children) == 0 || strings.HasPrefix(word, "-") {
+			return nil
+		}
+		i := slices.IndexFunc(parent.Children, func(n *kong.Node) bool { return n.Name == word })
+		if i >= 0 {
+			parent = parent.Children[i]
+			continue
+		}
+		if nearest := nearest(parent, strings.ToLower(word)); nearest != nil {
+			return fmt.Errorf("%.40q is no command of %s: did you mean %q?", word, parent.FullPath(), nearest.FullPath())
+		}
+		return fmt.Errorf("%.40q is no command of %s: see %[2]s --help", word, parent.FullPath())
+	}
+	return nil
+}
+
+// nearest returns the visible command that word most likely stands for, or nil. It prefers one of parent's own, and
+// otherwise returns one of their subcommands that has exactly this name.
+func nearest(parent *kong.Node, word string) (found *kong.Node) {
+	least := len(word)/3 + 1
+	for _, command := range parent.Children {
+		if command.Hidden || len(word) > len(command.Name)+least {
+			continue
+		}
+		edits := parse.EditDistance(word, command.Name)
+		if len(word) >= 3 && strings.HasPrefix(command.Name, word) {
+			edits = min(edits, 1)
+		}
+		if edits < least || edits == least && found == nil {
+			found, least = command, edits
+		}
+	}
+	leaves := slices.DeleteFunc(parent.Leaves(true), func(n *kong.Node) bool { return n.Name != word })
+	if len(leaves) == 1 && (found == nil || least > 0) {
+		return leaves[0]
+	}
+	return found
+}

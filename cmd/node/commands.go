@@ -1,0 +1,105 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/alecthomas/kong"
+
+	loadtest "rollcall/cmd/loadtest/cli"
+	"rollcall/cmd/manual"
+	"rollcall/cmd/node/internal/accesscmd"
+	"rollcall/cmd/node/internal/agentcmd"
+	"rollcall/cmd/node/internal/backupcmd"
+	"rollcall/cmd/node/internal/clientcmd"
+	"rollcall/cmd/node/internal/clustercmd"
+	"rollcall/cmd/node/internal/configcmd"
+	"rollcall/cmd/node/internal/connectorcmd"
+	"rollcall/cmd/node/internal/directorycmd"
+	"rollcall/cmd/node/internal/usercmd"
+	"rollcall/cmd/serve"
+)
+
+// commands lists the program's commands for kong, in the order of the help. Package help describes the tags.
+type commands struct {
+	Version serve.VersionFlag `help:"Print the version and exit."`
+
+	Serve        serve.Flags          `cmd:"" default:"withargs" group:"Run" help:"Run a node. This is the default command." detail:"Each flag is also a key of the configuration file and a variable. Without --issuer the node is in development mode." example:"serve" example:"serve --config /etc/rollcall/rollcall.yaml"`
+	Config       configcmd.Config     `cmd:"" group:"Run" help:"Check or show a node's settings." example:"config check"`
+	Reload       configcmd.Reload     `cmd:"" group:"Run" help:"Make a node read its configuration again." detail:"It does what SIGHUP does, and lists the changes that need a restart." example:"reload"`
+	Connectors   connectorcmd.Command `cmd:"" group:"Run" help:"Run the connectors for calendars and phones." example:"connectors --config connectors.yaml" example:"connectors status"`
+	Loadtest     struct{}             `cmd:"" group:"Run" help:"Load-test a node or a cluster with simulated users."` // see runUnparsed
+	PrintVersion Version              `cmd:"" name:"version" group:"Run" help:"Print the version." example:"version"`
+	Completion   Completion           `cmd:"" group:"Run" help:"Print a shell's completion." example:"completion bash"`
+	Man          Man                  `cmd:"" hidden:"" group:"Run" help:"Print the man page."`
+
+	Health          clustercmd.Health          `cmd:"" group:"Cluster" help:"Judge the whole cluster." detail:"It also says whether a node may be taken down. The exit status is 0 for well, 1 for degraded, and 2 for down or no answer." example:"health" example:"health --wait 2m"`
+	Ready           clustercmd.Ready           `cmd:"" group:"Cluster" help:"Check that one node is ready." detail:"If it is not, the command prints the reason and fails." example:"ready --wait 30s"`
+	Members         clustercmd.Members         `cmd:"" group:"Cluster" help:"Show the members, as one of them sees them." example:"members --admin http://10.0.0.2:8081"`
+	Shards          clustercmd.Shards          `cmd:"" group:"Cluster" help:"Show which member has which shards." detail:"It also shows what is being handed over." example:"shards" example:"shards --of alice"`
+	Top             clustercmd.Top             `cmd:"" group:"Cluster" help:"Show the busiest users, tenants and applications." detail:"It covers the last minutes, and has a table of addresses too." example:"top" example:"top users --by publishes --minutes 15"`
+	Drain           clustercmd.Drain           `cmd:"" group:"Cluster" help:"Hand a node's work over to the others and stop it." example:"drain --if-safe"`
+	Forget          clustercmd.Forget          `cmd:"" group:"Cluster" help:"Drop a member that will not come back." detail:"It is removed from every node's list." example:"forget n3"`
+	Certs           clustercmd.Certs           `cmd:"" group:"Cluster" help:"Create the nodes' certificates and gossip keys." detail:"It creates a certificate authority too, if there is none." example:"certs --dir secrets --cluster prod n1 n2 n3"`
+	RotateGossipKey clustercmd.RotateGossipKey `cmd:"" group:"Cluster" help:"Replace the gossip key of a running cluster." detail:"Each run takes one step and says what to do next." example:"rotate-gossip-key --dir secrets"`
+	Diagnose        clustercmd.Diagnose        `cmd:"" group:"Cluster" help:"Write an archive for a bug report." detail:"It has the state of all nodes, without people's data." example:"diagnose --output report.tar.gz"`
+
+	Directory directorycmd.Directory `cmd:"" group:"People" help:"Turn on, fill and inspect the directory of people." example:"directory on" example:"directory import people.csv"`
+	Policy    accesscmd.Policy       `cmd:"" group:"People" help:"Show or change who is shown to whom, and when." example:"policy show"`
+	Keys      accesscmd.Keys         `cmd:"" group:"People" help:"Create, list and revoke API keys." detail:"A key is a fixed secret for a script, a display or SCIM." example:"keys create reception --scope read"`
+	Revoke    accesscmd.Revoke       `cmd:"" group:"People" help:"Refuse a user's or an application's tokens." detail:"It holds on all nodes. The command also lists and lifts revocations." example:"revoke alice --issued-before now" example:"revoke --list"`
+	Explain   clientcmd.Explain      `cmd:"" group:"People" help:"Explain a user's presence, now or at a past time." example:"explain alice" example:"explain alice --at 10:02 --viewer bob"`
+	Calendar  connectorcmd.Calendar  `cmd:"" group:"People" help:"Show how a calendar file counts for presence." example:"calendar show work.ics"`
+
+	Backup  backupcmd.Backup  `cmd:"" group:"Data" help:"Back up a node or a cluster, or verify a backup." example:"backup --all -o monday.backup" example:"backup --dir /var/backups/rollcall --keep 14"`
+	Restore backupcmd.Restore `cmd:"" group:"Data" help:"Make a new data directory from backups." example:"restore --data /var/lib/rollcall/data monday.backup"`
+	Check   backupcmd.Check   `cmd:"" group:"Data" help:"Verify a data directory or running nodes' stores." example:"check --data /var/lib/rollcall/data"`
+	Erase   usercmd.Erase     `cmd:"" group:"Data" help:"Delete users' data and history on all nodes." example:"erase alice"`
+	Purge   usercmd.Purge     `cmd:"" group:"Data" help:"Remove what was erased from all nodes' disks." detail:"The nodes keep serving meanwhile." example:"purge"`
+
+	Token       clientcmd.Token     `cmd:"" group:"Clients" help:"Get a development token, or explain any token." detail:"Only a node in development mode gives tokens." example:"token --user alice"`
+	Publish     clientcmd.Publish   `cmd:"" group:"Clients" help:"Publish a user's state, note or calendar." example:"publish --user alice --availability Busy --activity InACall"`
+	Watch       clientcmd.Watch     `cmd:"" group:"Clients" help:"Watch users in a live table." detail:"If the output is not a terminal, it prints a line for each change." example:"watch --user bob alice carol"`
+	Agent       agentcmd.Command    `cmd:"" group:"Clients" help:"Set your presence from this computer." detail:"It reports active, idle, locked, asleep and, if you opt in, in a call." example:"agent login presence.example.com" example:"agent install"`
+	Connections usercmd.Connections `cmd:"" group:"Clients" help:"List the connections of all nodes." example:"connections alice"`
+	Disconnect  usercmd.Disconnect  `cmd:"" group:"Clients" help:"Close a user's or an application's connections." detail:"--id closes a single one." example:"disconnect alice --reconnect"`
+	Devices     usercmd.Devices     `cmd:"" group:"Clients" help:"Show what a user's devices were last sent." detail:"It also shows the states that are still queued." example:"devices bob --about alice"`
+	Delivery    usercmd.Delivery    `cmd:"" group:"Clients" help:"Show who has acknowledged a user's change." detail:"It also shows which devices lag, and which do not receive the change." example:"delivery alice"`
+}
+
+// Completion is the command that prints a shell's completion.
+type Completion struct {
+	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
+}
+
+func (c *Completion) Run() error {
+	_, err := fmt.Print(manual.Script(c.Shell))
+	return err
+}
+
+// Version is the command that prints the version.
+type Version struct{}
+
+func (Version) Run(out io.Writer) error {
+	_, err := fmt.Fprintln(out, serve.Build())
+	return err
+}
+
+// Man is the command that prints the man page.
+type Man struct{}
+
+func (Man) Run() error {
+	_, err := fmt.Print(manual.Page(allCommands(), serve.Build().Version))
+	return err
+}
+
+// allCommands returns the command tree, including the load tester's subcommands.
+func allCommands() *kong.Node {
+	root := kong.Must(&commands{}).Model.Node
+	for _, command := range root.Children {
+		if command.Name == loadtest.Command {
+			command.Children = loadtest.Parser(command.Name).Model.Children
+		}
+	}
+	return root
+}

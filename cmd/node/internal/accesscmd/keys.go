@@ -1,0 +1,128 @@
+package accesscmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"rollcall/cmd/internal/display"
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/internal/admin"
+	"rollcall/messages"
+)
+
+// Keys holds the subcommands of the keys command.
+type Keys struct {
+	Create KeysCreate `cmd:"" help:"Create a key and print it. It cannot be shown again." example:"keys create time-clock --scope write --expires 365d"`
+	List   KeysList   `cmd:"" help:"List the keys, with their last use." example:"keys list"`
+	Revoke KeysRevoke `cmd:"" help:"Refuse a key on all nodes from now on, and close its connections." example:"keys revoke time-clock"`
+}
+
+// KeysCreate holds the flags of the keys create command.
+type KeysCreate struct {
+	Name             string `arg:"" help:"What the key is for, such as reception-display."`
+	adminapi.Inquiry `embed:""`
+	Scope            []string `required:"" placeholder:"SCOPE" help:"What the key may do: read (presence and the directory), write (anybody's presence), sources (calendars, calls, locations), changes (the feed), policy, directory (read it), scim, connector (all that rollcall connectors needs), or the name of an application's permission."`
+	Expires          *string  `placeholder:"TIME" help:"When the key stops working: 90d, 2030-03-01, 'tomorrow 9:00'. Default: never."`
+}
+
+// Run creates a key. Standard output gets only the secret, so that a script can capture it.
+func (c *KeysCreate) Run(ctx context.Context, out io.Writer) error {
+	expires, err := timeParameter("--expires", c.Expires, false)
+	if err != nil { // a date alone means the start of that day
+		expires, err = timeParameter("--expires", new(*c.Expires+" 00:00"), false)
+	}
+	if err != nil {
+		return err
+	}
+	p := adminapi.Parameters{"name": &c.Name, "scope": new(strings.Join(c.Scope, ",")), "expires": expires}
+	_, err = adminapi.Inquire(ctx, out, &c.Inquiry, http.MethodPost, "keys", p, func(w io.Writer, r *admin.KeyChangeReport) {
+		display.Line(w, "%s", r.Secret)
+		display.Line(os.Stderr, "Created the key %q for tenant %s, on %s. Copy it now: it cannot be shown again.",
+			r.Key.Name, r.Key.Tenant, display.Quantity(r.Nodes, "node"))
+		display.Line(os.Stderr, "Scopes: %s. Expires: %s.", strings.Join(r.Key.Scopes, " "), expiryCell(&r.Key))
+		adminapi.PrintMissing(os.Stderr, r.Missing)
+	})
+	return err
+}
+
+func expiryCell(key *admin.KeyReport) string {
+	if !key.Expires.IsZero() && key.Expires.Before(time.Now()) {
+		return display.Time(key.Expires) + " (expired)"
+	}
+	return cmp.Or(display.Time(key.Expires), "never")
+}
+
+// KeysList holds the flags of the keys list command.
+type KeysList struct {
+	adminapi.Inquiry `embed:""`
+	Personal         bool    `help:"List the keys that people have made for themselves, not those of operators."`
+	User             *string `help:"List the personal keys of this user."`
+	Revoked          bool    `help:"List the keys that were revoked in the last year."`
+	Limit            int     `short:"n" placeholder:"N" help:"Rows to show. Default and maximum: 1000."`
+}
+
+// Run lists keys.
+func (c *KeysList) Run(ctx context.Context, out io.Writer) error {
+	p := adminapi.Parameters{
+		"user": c.User, "personal": new(strconv.FormatBool(c.Personal)), "revoked": new(strconv.FormatBool(c.Revoked)), "limit": new(strconv.Itoa(c.Limit)),
+	}
+	_, err := adminapi.Inquire(ctx, out, &c.Inquiry, http.MethodGet, "keys", p, c.draw)
+	return err
+}
+
+func (c *KeysList) draw(w io.Writer, r *admin.KeysReport) {
+	display.Row(w, display.Quantity(r.Total, "key"))
+	holder, end := "TENANT", "EXPIRES"
+	if c.Personal || c.User != nil {
+		holder = "USER"
+	}
+	if c.Revoked {
+		end = "REVOKED"
+	}
+	if r.Total > 0 {
+		display.Row(w, "ID", "NAME", holder, "SCOPES", "CREATED", end, "LAST USED")
+	}
+	for _, key := range r.Keys {
+		display.Row(w, key.ID, key.Name, cmp.Or(key.UserName, display.ShortUser(key.User), key.Tenant), strings.Join(key.Scopes, " "),
+			display.Time(key.Created), cmp.Or(display.Time(key.Revoked), expiryCell(&key)), cmp.Or(display.Time(key.LastUsed), "never"))
+	}
+	display.LeftOut(w, len(r.Keys), r.Total)
+}
+
+// KeysRevoke holds the flags of the keys revoke command.
+type KeysRevoke struct {
+	Key              string `arg:"" help:"The key's name or id, or the key itself."`
+	adminapi.Inquiry `embed:""`
+}
+
+// Run revokes a key. It fails if a node has not stored the change.
+func (c *KeysRevoke) Run(ctx context.Context, out io.Writer) error {
+	key := strings.TrimSpace(c.Key)
+	if id, ok := messages.APIKeyID(key); ok {
+		key = id // keeps the secret out of the URL
+	}
+	r, err := adminapi.Inquire(ctx, out, &c.Inquiry, http.MethodDelete, "keys", adminapi.Parameters{"key": &key}, func(w io.Writer, r *admin.KeyChangeReport) {
+		if r.Nodes > 0 {
+			display.Line(w, "The key %q (%s) is revoked on %s; %s closed.",
+				r.Key.Name, r.Key.ID, display.Quantity(r.Nodes, "node"), display.Quantity(r.Closed, "connection"))
+		}
+		adminapi.PrintMissing(w, r.Missing)
+	})
+	switch {
+	case err != nil:
+		return err
+	case r.Nodes == 0:
+		return errors.New("no node has confirmed this: run the command again")
+	case len(r.Missing) > 0:
+		return fmt.Errorf("%s did not confirm this: a node learns it when it is back", display.Quantity(len(r.Missing), "node"))
+	}
+	return nil
+}

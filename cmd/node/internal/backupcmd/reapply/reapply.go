@@ -1,0 +1,199 @@
+// Package reapply finds the erasures, revocations, deactivations and privacy choices that going back to a backup would
+// undo, by comparing the backup with newer data. It does no I/O.
+package reapply
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/replicated"
+	"rollcall/internal/replicated/apikey"
+	"rollcall/internal/replicated/connectorstore"
+	"rollcall/internal/replicated/signouts"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+)
+
+// Ledger collects from one or more backups what takes data or access away. Of several copies it keeps the newest.
+type Ledger struct {
+	erasures    map[presence.UserID]presence.Element // the markers
+	policies    map[presence.TenantID]presence.Policy
+	revocations map[string]*messages.Revocation
+	rows        map[string]accessRow                 // API keys and people's entries, by the row's key
+	removals    map[string]*messages.Row             // rows of removed links, leavers, sign-outs and erasures, by key
+	links       map[string]*messages.Row             // the versions of the links that exist, by key
+	choices     map[presence.UserID]*presence.Record // the privacy choices of every user; nil if a user has made none
+}
+
+// accessRow is a row that holds an API key or a person's entry.
+type accessRow struct {
+	*messages.Row                 // has only its version, unless the row denies access or deletes an entry
+	person        presence.UserID // zero if the row holds an API key
+	denies        bool            // the key is revoked, or the person is deactivated
+	deleted       bool            // the row deletes the person's entry
+}
+
+// NewLedger returns an empty ledger.
+func NewLedger() *Ledger {
+	return &Ledger{
+		erasures: map[presence.UserID]presence.Element{}, revocations: map[string]*messages.Revocation{}, rows: map[string]accessRow{},
+		removals: map[string]*messages.Row{}, links: map[string]*messages.Row{}, choices: map[presence.UserID]*presence.Record{},
+		policies: map[presence.TenantID]presence.Policy{},
+	}
+}
+
+// AddUser notes the user's erasure, if there was one, and the user's privacy choices.
+func (l *Ledger) AddUser(c persistence.Commit) {
+	l.addChoices(c)
+	for _, e := range c.Elements {
+		if e.Key == presence.ErasedKey {
+			l.addErasure(c.User, e)
+		}
+	}
+}
+
+func (l *Ledger) addErasure(u presence.UserID, marker presence.Element) {
+	if marker.Stamp.Compare(l.erasures[u].Stamp) > 0 {
+		l.erasures[u] = marker
+	}
+}
+
+// AddRevocation notes a revocation or its lifting.
+func (l *Ledger) AddRevocation(r *messages.Revocation) {
+	if r.Replaces(l.revocations[r.Key()]) {
+		l.revocations[r.Key()] = r
+	}
+}
+
+// AddRow notes an API key, a person's entry, a calendar link, a sign-out or an erasure, and ignores other rows.
+func (l *Ledger) AddRow(row *messages.Row) {
+	erased, isErasure := replicated.ErasedUser(row)
+	if isErasure { // a node that does not store the user has only this row
+		l.addErasure(erased, presence.Element{Key: presence.ErasedKey, Stamp: presence.Stamp{Version: presence.Version(row.Version)}})
+	}
+	_, isLink := connectorstore.OwnerOf(row)
+	if isErasure || connectorstore.IsRemoval(row) || dirstore.IsLeaver(row) || signouts.IsRow(row) {
+		keepNewer(l.removals, row)
+	} else if isLink {
+		keepNewer(l.links, &messages.Row{Key: row.Key, Version: row.Version, Origin: row.Origin})
+	}
+	l.addAccess(row)
+}
+
+func keepNewer(rows map[string]*messages.Row, row *messages.Row) {
+	if old := rows[string(row.Key)]; old == nil || row.Replaces(old) {
+		rows[string(row.Key)] = row
+	}
+}
+
+func (l *Ledger) addAccess(row *messages.Row) {
+	key, isKey := apikey.KeyOf(row)
+	person, isPerson := dirstore.PersonOf(row)
+	if !isKey && !isPerson {
+		return
+	}
+	if old, ok := l.rows[string(row.Key)]; ok && !row.Replaces(old.Row) {
+		return
+	}
+	next := accessRow{row, person, isKey && key.Revoked != 0 || dirstore.Deactivates(row), len(row.Value) == 0}
+	if !next.denies && !next.deleted {
+		next.Row = &messages.Row{Version: row.Version, Origin: row.Origin}
+	}
+	l.rows[string(row.Key)] = next
+}
+
+// Count says how much a restore applies again.
+type Count struct {
+	Erasures      int `json:"erasures"`
+	Revocations   int `json:"revocations"`
+	Keys          int `json:"keys"` // revoked API keys
+	Deactivations int `json:"deactivations"`
+	Withdrawals   int `json:"withdrawals"` // people who no longer agree to be shown
+	Blocks        int `json:"blocks"`      // new blocks, and hidden times of last presence
+	Links         int `json:"links"`       // removed calendar links
+	Policies      int `json:"policies"`    // tenants whose policies conceal more
+}
+
+// Since returns the amendments that give a backup with the ledger old whatever takes data or access away in l.
+// Revocations that were lifted later are lifted too.
+func (l *Ledger) Since(old *Ledger) (a persistence.RestoreAmendments, count Count) {
+	a.Erasures = maps.Clone(l.erasures)
+	maps.DeleteFunc(a.Erasures, func(u presence.UserID, marker presence.Element) bool {
+		return marker.Stamp.Compare(old.erasures[u].Stamp) <= 0
+	})
+	count.Erasures = len(a.Erasures)
+	a.OmitRow = func(row *messages.Row) bool {
+		_, erased := a.Erasures[ownerOf(row)]
+		return erased
+	}
+	for key, r := range l.revocations {
+		if !r.Replaces(old.revocations[key]) {
+			continue
+		}
+		if a.Revocations = append(a.Revocations, r); !r.Lifted {
+			count.Revocations++
+		}
+	}
+	deactivated, before := l.deactivated(), old.deactivated()
+	for _, key := range slices.Sorted(maps.Keys(l.rows)) {
+		row := l.rows[key]
+		// A leaver has an inactive entry under one key, which counts only if the entry under the other key is deleted.
+		wanted := row.denies || row.deleted && deactivated[row.person]
+		if was, existed := old.rows[key]; wanted && (!existed || row.Replaces(was.Row)) {
+			if a.Rows = append(a.Rows, row.Row); row.person.MRI == "" && !was.denies {
+				count.Keys++
+			}
+		}
+	}
+	maps.DeleteFunc(deactivated, func(u presence.UserID, _ bool) bool { return before[u] })
+	count.Deactivations = len(deactivated)
+	for key, row := range l.removals {
+		if again := l.links[key]; again != nil && again.Replaces(row) {
+			continue
+		}
+		if a.Rows = append(a.Rows, row); old.links[key] != nil && row.Replaces(old.links[key]) {
+			count.Links++
+		}
+	}
+	a.Elements, a.Policies = l.choicesSince(old, a.Erasures, &count), l.policiesSince(old)
+	count.Policies = len(a.Policies)
+	return a, count
+}
+
+func (l *Ledger) deactivated() map[presence.UserID]bool {
+	people := map[presence.UserID]bool{}
+	for _, row := range l.rows {
+		if row.denies && row.person.MRI != "" {
+			people[row.person] = true
+		}
+	}
+	return people
+}
+
+// ownerOf returns the user whose data a row holds, or the zero value.
+func ownerOf(row *messages.Row) presence.UserID {
+	if u, ok := dirstore.UserOf(row); ok {
+		return u
+	}
+	if key, ok := apikey.KeyOf(row); ok && key.Check() == nil {
+		return key.Holder()
+	}
+	u, _ := connectorstore.OwnerOf(row)
+	return u
+}
+
+// Recency finds the time of the last change in a data directory, which records no time at which its node stopped.
+type Recency struct {
+	Now  time.Time // changes with a later time come from a wrong clock, and are ignored
+	Last time.Time // zero until a change was added
+}
+
+// Add notes a change with the given version.
+func (r *Recency) Add(v presence.Version) {
+	if t := time.UnixMilli(v.Millis()); v.Millis() > 0 && t.After(r.Last) && !t.After(r.Now) {
+		r.Last = t
+	}
+}

@@ -1,0 +1,269 @@
+package backupcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"rollcall/cmd/internal/display"
+	"rollcall/cmd/node/internal/backupcmd/backupfile"
+	"rollcall/cmd/node/internal/backupcmd/reapply"
+
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/directory/source/scim"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+)
+
+// restoration describes a restore. Its fields are the flags of the restore command.
+type restoration struct {
+	Data, Cluster, Identity string
+	Files, Reapply          []string
+	Replace                 bool
+}
+
+// restored is the result of a restore.
+type restored struct {
+	persistence.RestoreReport
+	rowCount
+	Reapplied *reapplied `json:"reapplied,omitempty"` // nil without --reapply
+}
+
+// reapplied describes what a restore has taken from the newer data.
+type reapplied struct {
+	reapply.Count
+	Until time.Time `json:"until"` // neither the backup nor the newer data knows of anything later
+}
+
+// Run creates the data directory, and reports its progress and result to m.
+func (r restoration) Run(ctx context.Context, stdin io.Reader, m *display.Progress) (result restored, err error) {
+	in := &backupfile.Inputs{Stdin: stdin}
+	defer in.Close()
+	if in.Identities, err = backupfile.ReadIdentities(r.Identity); err != nil {
+		return result, err
+	}
+	var rows rowCounter
+	var copies dirstore.Copies
+	addRow := func(row *messages.Row) {
+		rows.Add(row)
+		copies.Add(row)
+	}
+	config := persistence.RestoreConfig{
+		Dir: r.Data, Cluster: r.Cluster, Replace: r.Replace, Row: addRow, OpenFile: in.Open,
+		Progress: func(p persistence.RestoreProgress) {
+			if p.Total > 0 {
+				m.Update("%s: %d of %d records, %s", p.Stage, p.Done, p.Total, m.Elapsed())
+			} else {
+				m.Update("%s: %d records, %s", p.Stage, p.Done, m.Elapsed())
+			}
+		},
+	}
+	for _, given := range r.Files {
+		name, err := resolve(given, r.Cluster, m)
+		if err == nil {
+			err = in.Keep(ctx, name, r.Data)
+		}
+		if err != nil {
+			return result, err
+		}
+		config.Files = append(config.Files, name)
+	}
+	if len(r.Reapply) > 0 {
+		result.Reapplied = &reapplied{}
+		if config.Amend, *result.Reapplied, err = r.amendments(ctx, in, config.Files, m); err != nil {
+			return result, err
+		}
+	}
+	for _, row := range config.Amend.Rows {
+		addRow(row)
+	}
+	config.Amend.DerivedRows = func() ([]*messages.Row, error) {
+		derived, err := copies.Derived(scim.Attributes{})
+		for _, row := range derived {
+			rows.Add(row)
+		}
+		return derived, err
+	}
+	if result.RestoreReport, err = persistence.Restore(ctx, config); err != nil {
+		return result, err
+	}
+	result.rowCount = rows.Count()
+	result.print(r.Data, m)
+	return result, nil
+}
+
+// resolve is like backupfile.Resolve, and also reports which file it has chosen and whether that is incomplete.
+func resolve(given, cluster string, m *display.Progress) (string, error) {
+	name, err := backupfile.Resolve(given, cluster)
+	if err == nil && name != given {
+		m.Printf("the newest complete backup is %s", name)
+	}
+	if backupfile.Incomplete(name) {
+		m.Printf("! %s was made while nodes were missing, and may lack data", name)
+	}
+	return name, err
+}
+
+func (r *restored) print(dir string, m *display.Progress) {
+	var taken time.Time
+	for _, p := range r.Parts {
+		m.Printf("from node %s as of %s", nodeID(p.Node), display.Time(p.Taken))
+		if p.Part == 1 && p.Taken.After(taken) {
+			taken = p.Taken
+		}
+	}
+	m.Printf("%s: %d users, %d policies%s, verified, in %s; the node will be %s", dir, r.Users, r.Policies, r.Suffix(), m.Elapsed(), nodeID(r.Node))
+	if c := judge(r.Parts); c.Judged() && !c.Complete() {
+		m.Printf("! %s", c.Verdict())
+	}
+	if r.Replaced != "" {
+		m.Printf("the previous data is in %s", r.Replaced)
+	}
+	if c := r.Reapplied; c != nil {
+		m.Printf("applied again: %s, %s, %s, %s", display.Quantity(c.Erasures, "erasure"), display.Quantity(c.Revocations, "revocation"),
+			display.Quantity(c.Keys, "revoked API key"), display.Quantity(c.Deactivations, "deactivation"))
+		m.Printf("people's choices applied again: %s, %s, %s", display.Quantity(c.Withdrawals, "withdrawn consent"), display.Quantity(c.Blocks, "block"),
+			display.Quantity(c.Links, "removed calendar link"))
+		if c.Policies > 0 {
+			m.Printf("the later privacy settings of %s stay in force", display.Quantity(c.Policies, "tenant"))
+		}
+		m.Printf("! Whatever was erased, revoked or deactivated after %s is still undone, API keys included, and so are withdrawn consent, blocks and removed calendar links. "+
+			"If any node ran after that time, restore again with a --reapply for its data directory too.", display.Time(c.Until))
+		return
+	}
+	m.Printf("! Unless this node joins a cluster that has newer data, whatever was erased, revoked or deactivated after %s is back, API keys included, and withdrawn consent, blocks, the removal of calendar links and stricter policies are undone. "+
+		"To prevent that, restore with --reapply and a newer backup or the old data directory.", display.Time(taken))
+}
+
+func nodeID(node uint64) string { return "n" + strconv.FormatUint(node, 36) }
+
+// amendments compares the backups in files with the newer data that --reapply names.
+func (r restoration) amendments(ctx context.Context, in *backupfile.Inputs, files []string, m *display.Progress) (a persistence.RestoreAmendments, done reapplied, err error) {
+	old, newer := reapply.NewLedger(), &newerData{Ledger: reapply.NewLedger()}
+	var restored []backupfile.Part
+	for _, name := range files {
+		m.Update("reading %s", backupfile.Label(name))
+		parts, err := in.Scan(ctx, name, backupfile.Visitor{User: old.AddUser, Policy: old.AddPolicy, Revocation: old.AddRevocation, Row: old.AddRow})
+		if err != nil {
+			return a, done, err
+		}
+		restored = append(restored, parts...)
+	}
+	done.Until = slices.MinFunc(restored, byTime).Taken
+	for _, name := range r.Reapply {
+		m.Update("reading %s", backupfile.Label(name))
+		until, err := r.scanNewer(ctx, in, name, newer, restored, m)
+		if err != nil {
+			return a, done, fmt.Errorf("--reapply: %w", err)
+		}
+		if until.After(done.Until) {
+			done.Until = until
+		}
+	}
+	derived, err := newer.copies.Derived(scim.Attributes{})
+	for _, row := range derived {
+		newer.Ledger.AddRow(row)
+	}
+	a, done.Count = newer.Since(old)
+	return a, done, err
+}
+
+// newerData is what --reapply has read. Its sources may have changed one person's entry in different ways.
+type newerData struct {
+	*reapply.Ledger
+	copies dirstore.Copies
+}
+
+func (n *newerData) AddRow(row *messages.Row) {
+	n.Ledger.AddRow(row)
+	n.copies.Add(row)
+}
+
+func byTime(a, b backupfile.Part) int { return a.Taken.Compare(b.Taken) }
+
+// checkNewer returns an error if the parts of the named backup cannot know what happened after the restored ones.
+func checkNewer(name string, parts, restored []backupfile.Part) error {
+	for _, p := range parts {
+		for _, old := range restored {
+			if p.Cluster != "" && old.Cluster != "" && p.Cluster != old.Cluster {
+				return fmt.Errorf("%s is from cluster %q, not from %q", backupfile.Label(name), p.Cluster, old.Cluster)
+			}
+		}
+	}
+	if taken := slices.MaxFunc(parts, byTime).Taken; !taken.After(slices.MaxFunc(restored, byTime).Taken) {
+		return fmt.Errorf("%s is as of %s, which is not later than the backup to restore", backupfile.Label(name), display.Time(taken))
+	}
+	return nil
+}
+
+// scanNewer adds to l a data directory, a backup, or the newest backup in a directory of backups. It reports and returns
+// the time up to which that data is known to reach.
+func (r restoration) scanNewer(ctx context.Context, in *backupfile.Inputs, name string, l *newerData, restored []backupfile.Part, m *display.Progress) (time.Time, error) {
+	if _, err := os.Stat(filepath.Join(name, "identity")); err == nil {
+		last, err := scanStore(ctx, name, l)
+		if err == nil {
+			m.Printf("--reapply %s: its last change to a user or revocation is from %s", name, cmp.Or(display.Time(last), "no known time"))
+		}
+		return last, err
+	}
+	name, err := resolve(name, r.Cluster, m)
+	if err != nil {
+		return time.Time{}, fmt.Errorf("%w, or a node's data directory", err)
+	}
+	parts, err := in.Scan(ctx, name, backupfile.Visitor{User: l.AddUser, Policy: l.AddPolicy, Revocation: l.AddRevocation, Row: l.AddRow})
+	if err == nil {
+		err = checkNewer(name, parts, restored)
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	taken := slices.MinFunc(parts, byTime).Taken // a backup is complete only up to its first snapshot
+	m.Printf("--reapply %s: a backup as of %s", backupfile.Label(name), display.Time(taken))
+	if c := judgeScanned(parts); c.Judged() && !c.Complete() {
+		m.Printf("! --reapply %s: %s", backupfile.Label(name), c.Verdict())
+	}
+	return taken, nil
+}
+
+// datingVisitor adds everything to l, and also gives the versions of users' data and of revocations to recency.
+func datingVisitor(l *newerData, recency *reapply.Recency) backupfile.Visitor {
+	return backupfile.Visitor{
+		User: func(c persistence.Commit) {
+			l.AddUser(c)
+			for _, e := range c.Elements {
+				recency.Add(e.Stamp.Version)
+			}
+		},
+		Revocation: func(r *messages.Revocation) {
+			l.AddRevocation(r)
+			recency.Add(presence.Version(r.Version))
+		},
+		Policy: l.AddPolicy,
+		Row:    l.AddRow, // each table has its own kind of version, which need not be a time
+	}
+}
+
+// scanStore adds the data directory of a stopped node to l, and returns the time of the last change in it. The times of
+// its files would not do, because every command that opens the store changes them.
+func scanStore(ctx context.Context, dir string, l *newerData) (time.Time, error) {
+	s, err := persistence.OpenExisting(persistence.Config{Dir: dir, Ballast: -1, Fatal: func(error) {}})
+	if err != nil {
+		return time.Time{}, err
+	}
+	r, w := io.Pipe()
+	go func() {
+		_, err := s.Backup(ctx, w, persistence.BackupHead{Part: 1, Of: 1}, nil)
+		w.CloseWithError(err)
+	}()
+	recency := reapply.Recency{Now: time.Now()}
+	_, err = backupfile.Scan(ctx, r, datingVisitor(l, &recency))
+	return recency.Last, errors.Join(err, r.Close(), s.Close()) // closing the pipe ends the backup, for which the store waits
+}

@@ -1,0 +1,72 @@
+package backupcmd
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"rollcall/cmd/internal/display"
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/cmd/node/internal/backupcmd/backupfile"
+	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
+)
+
+// The directory of a node that died early lacks the later revocation, and the time in the warning must show that.
+func TestReapplyReportsHowRecentItsDataIs(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	died, ran, monday := filepath.Join(dir, "died"), filepath.Join(dir, "ran"), filepath.Join(dir, "monday")
+	start := func(data string) *gatewaytest.Node {
+		n := gatewaytest.Start(t, gatewaytest.Options{Dir: data})
+		nodetest.AwaitReady(t, n.URL)
+		return n
+	}
+	has := func(got, want string) {
+		t.Helper()
+		if !regexp.MustCompile(want).MatchString(got) {
+			t.Fatalf("want %s in\n%s", want, got)
+		}
+	}
+	revokeAndStop := func(n *gatewaytest.Node, user string) (before, after time.Time) {
+		before = time.Now().Truncate(time.Millisecond)
+		api := adminapi.Client{Admin: n.Admin}
+		testkit.Must(t, api.DoJSON(t.Context(), http.MethodPut, "/admin/v1/revocations?user="+user, new(any)))
+		testkit.Must(t, n.Close())
+		return before, time.Now()
+	}
+	o := start(died)
+	testkit.Must(t, (&Backup{Admin: []string{o.Admin}, Output: monday}).Run(t.Context(), io.Discard, io.Discard))
+	whole, err := os.ReadFile(monday)
+	var verified bytes.Buffer
+	twice := &backupfile.Inputs{Stdin: bytes.NewReader(bytes.Repeat(whole, 2))}
+	defer twice.Close()
+	err = errors.Join(err, verifyAll(t.Context(), twice, []string{"-"}, "", &verified))
+	has(fmt.Sprint(verified.String(), err), `intact: 1 node\b.*\nthe backup is complete\n<nil>`)
+	beforeBob, afterBob := revokeAndStop(o, "bob")
+	beforeCarol, afterCarol := revokeAndStop(start(ran), "carol")
+	for _, tt := range []struct {
+		newer    []string
+		from, to time.Time
+	}{{[]string{died}, beforeBob, afterBob}, {[]string{ran, died}, beforeCarol, afterCarol}} {
+		var said bytes.Buffer
+		r := restoration{Data: t.TempDir(), Files: []string{monday}, Reapply: tt.newer}
+		result, err := r.Run(t.Context(), nil, display.NewProgress(&said))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := result.Reapplied
+		if got.Revocations != len(tt.newer) || got.Until.Before(tt.from) || got.Until.After(tt.to) {
+			t.Errorf("%v gives %+v, want a time from %s to %s", tt.newer, got, tt.from, tt.to)
+		}
+		has(said.String(), "(?s)died: its last change .* is from 2.*after "+regexp.QuoteMeta(display.Time(got.Until))+" is still undone")
+	}
+}

@@ -1,0 +1,45 @@
+package clientcmd
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest/fromflags"
+)
+
+func TestExplainAcrossAClockChange(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	n := fromflags.Start(t)
+	if _, err := publish(t, &Publish{Access: Access{Server: []string{n.URL}, User: "alice"}, Availability: "Busy", Activity: "InACall"}); err != nil {
+		t.Fatal(err)
+	}
+	admin := adminapi.Client{Admin: n.Admin}
+	var r struct{ Since time.Time }
+	testkit.Must(t, admin.DoJSON(t.Context(), http.MethodGet, "/admin/v1/explain?user=alice", &r))
+	change := r.Since.Truncate(time.Second).Add(time.Second) // the clocks go back after the publish
+	zone, err := parse.Offsets(fmt.Sprintf("7200,%d:3600", change.Unix()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	then := r.Since.In(zone)
+	testkit.Eventually(t, "the clocks have changed", func() bool { return time.Now().After(change) })
+	for _, at := range []string{"", then.Format(time.TimeOnly)} {
+		var out strings.Builder
+		e := Explain{Client: admin, User: "alice", At: at}
+		if err := e.run(t.Context(), &out, time.Now().In(zone)); err != nil {
+			t.Fatal(err)
+		}
+		want := `(?s)Busy.* since [^\n]*` + regexp.QuoteMeta(then.Format("15:04 -07:00")) + `.*\n>[^\n]* ` + regexp.QuoteMeta(then.Format("15:04:05 -07:00"))
+		if !regexp.MustCompile(want).MatchString(out.String()) {
+			t.Errorf("want %s in\n%s", want, &out)
+		}
+	}
+}

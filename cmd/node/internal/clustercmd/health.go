@@ -1,0 +1,175 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"rollcall/cmd/internal/display"
+	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/internal/admin/health"
+	"rollcall/internal/base/pause"
+)
+
+// Health holds the flags of the health command.
+type Health struct {
+	adminapi.Client `embed:""`
+	Wait            time.Duration `help:"How long to wait for the cluster to be well, as 5m. Default: ask once."`
+	JSON            bool          `name:"json" help:"Print the result as JSON, one value per line."`
+}
+
+// HealthStatus is an exit status other than 0. The command that returns it has already printed the reason.
+type HealthStatus int
+
+// The exit statuses of the health command. A failure to get a verdict counts as down.
+const (
+	StatusDegraded HealthStatus = 1
+	StatusDown     HealthStatus = 2
+)
+
+func (s HealthStatus) Error() string { return "exit status " + strconv.Itoa(int(s)) }
+
+const healthEvery = 500 * time.Millisecond
+
+// Run prints the verdict. It returns nil if the cluster is well, and otherwise a Status.
+func (c *Health) Run(ctx context.Context, out io.Writer, stderr display.Stderr) error {
+	until := time.Now().Add(c.Wait)
+	report, err := fetchHealth(ctx, &c.Client)
+	for (err != nil || report.Verdict != health.Well) && time.Now().Before(until) && pause.For(ctx, healthEvery) == nil {
+		report, err = fetchHealth(ctx, &c.Client)
+	}
+	switch {
+	case err != nil:
+		err = explainFailure(ctx, &c.Client, err)
+		err = errors.Join(err, display.Result(out, c.JSON, map[string]string{"verdict": "unknown", "error": err.Error()}))
+	case c.JSON:
+		err = display.JSON(out, report)
+	default:
+		_, err = io.WriteString(out, formatHealth(report))
+	}
+	switch {
+	case err != nil:
+		display.Line(stderr, "no verdict: %v", err)
+	case report.Verdict == health.Well:
+		return nil
+	case report.Verdict == health.Degraded:
+		return StatusDegraded
+	}
+	return StatusDown
+}
+
+func fetchHealth(ctx context.Context, node *adminapi.Client) (*health.Report, error) {
+	var r health.Report
+	if err := node.DoJSON(ctx, http.MethodGet, "/admin/v1/health", &r); err != nil {
+		return nil, err
+	}
+	if !slices.Contains([]health.Level{health.Well, health.Degraded, health.Down}, r.Verdict) {
+		return nil, fmt.Errorf("%s did not answer with a health report: is it a node's --admin-listen?", node.Admin)
+	}
+	return &r, nil
+}
+
+// explainFailure returns a clearer error than err if the node is of a release that has no health report.
+func explainFailure(ctx context.Context, node *adminapi.Client, err error) error {
+	if !errors.Is(err, adminapi.ErrNoRoute) {
+		return err
+	}
+	if _, viewErr := fetchView(ctx, node); viewErr != nil {
+		return err
+	}
+	return fmt.Errorf(`%s is of an older release, which has no health report: ask an upgraded node, or run "rollcall members"`, node.Admin)
+}
+
+// formatHealth returns the verdict and its reasons, a summary, and the table of nodes.
+func formatHealth(r *health.Report) string {
+	var b strings.Builder
+	display.Line(&b, "%s", healthHeading(r))
+	for _, reason := range r.Reasons {
+		mark := "!"
+		if reason.Level == health.Note {
+			mark = "-"
+		}
+		b.WriteString("\n")
+		display.Line(&b, "%s %s: %s", mark, reason.Check, reason.Text)
+		display.Line(&b, "  %s", reason.Advice)
+	}
+	b.WriteString("\n")
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	display.Row(w, "NODE", "STATE", "VERSION", "CLIENTS", "DELIVERY P99", "UNSETTLED", "DISK FREE", "CERTIFICATES", "MAY DRAIN")
+	for _, n := range r.Nodes {
+		display.Row(w, healthCells(n, r.Time)...)
+	}
+	_ = w.Flush() // a strings.Builder cannot fail
+	if self := r.Node(r.Self); len(self.DrainRisks) > 0 {
+		b.WriteString("\n")
+		display.Line(&b, "Do not take %s down now. %s", self.Label(), strings.Join(self.DrainRisks, " "))
+	}
+	return b.String()
+}
+
+func healthHeading(r *health.Report) string {
+	live := 0
+	for _, n := range r.Nodes {
+		if n.Live() {
+			live++
+		}
+	}
+	text := fmt.Sprintf("%s: %s running, each user stored on %d", r.Verdict, display.Quantity(live, "node"), r.Copies)
+	if !r.LastBackup.IsZero() {
+		text += ", last backup " + display.Age(r.Time.Sub(r.LastBackup)) + " ago"
+	}
+	return text
+}
+
+func healthCells(n health.Node, now time.Time) []string {
+	var clients, latency, unsettled, free, certificates, mayDrain string
+	if f := n.Figures; f != nil {
+		clients, unsettled, free = strconv.Itoa(f.Connections), strconv.Itoa(f.Unsettled), display.Size(f.Disk.FreeBytes)
+		if f.Latency.Count > 0 {
+			latency = fmt.Sprintf("%.1f ms", f.Latency.P99MS)
+		}
+		certificates = firstExpiry(f.Certificates, now)
+	}
+	if n.SafeToDrain {
+		mayDrain = "yes"
+	} else if n.Live() {
+		mayDrain = "no"
+	}
+	return []string{n.Label(), healthState(n), n.Version, clients, latency, unsettled, free, certificates, mayDrain}
+}
+
+func healthState(n health.Node) string {
+	switch f := n.Figures; {
+	case n.Silent != "":
+		return "silent"
+	case f != nil && f.Draining:
+		return "draining"
+	case f != nil && f.NotReady != "":
+		return "not ready"
+	}
+	return n.State
+}
+
+// firstExpiry formats the time until the first of the certificates expires.
+func firstExpiry(certificates map[string]time.Time, now time.Time) string {
+	var first time.Time
+	for _, expiry := range certificates {
+		if first.IsZero() || expiry.Before(first) {
+			first = expiry
+		}
+	}
+	switch {
+	case first.IsZero():
+		return ""
+	case first.After(now):
+		return display.Age(first.Sub(now)) + " left"
+	}
+	return "expired"
+}

@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"rollcall/internal/replicated"
+	"rollcall/messages"
+)
+
+// lastBackupPrefix is the whole key of the row whose version is the time of the last good backup, in Unix milliseconds.
+const lastBackupPrefix = 'b'
+
+// LastBackup is the time of the last good backup that this node knows of. Its methods are safe for concurrent use.
+type LastBackup struct {
+	rows *replicated.Section
+	now  func() time.Time
+}
+
+// LoadLastBackup adds the stored time to the table, and registers its metric.
+func LoadLastBackup(table *replicated.Table, now func() time.Time, metrics prometheus.Registerer) (*LastBackup, error) {
+	rows, err := table.Add(replicated.Kind{Prefix: lastBackupPrefix, Protocol: replicated.Protocol, Unit: time.Millisecond})
+	l := &LastBackup{rows, now}
+	metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Namespace: "rollcall", Name: "backup_last_success_timestamp_seconds",
+		Help: "When the last complete and verified backup of the cluster began, as far as this node knows; 0 if there was none.",
+	}, func() float64 { return float64(max(l.Time().UnixMilli(), 0)) / 1000 }))
+	return l, err
+}
+
+// Time returns the time of the last good backup, or the zero time if there was none.
+func (l *LastBackup) Time() time.Time {
+	if item := l.rows.Get([]byte{lastBackupPrefix}); item != nil {
+		return time.UnixMilli(int64(item.Version)).UTC()
+	}
+	return time.Time{}
+}
+
+// row returns the row for a time. A time in the future counts as now, because it would hide the failure of all backups
+// until then.
+func (l *LastBackup) row(taken time.Time) *messages.Row {
+	return &messages.Row{Key: []byte{lastBackupPrefix}, Version: uint64(min(taken.UnixMilli(), l.now().UnixMilli()))}
+}
+
+// Record writes the time of a good backup, which counts unless a later one is known. It ignores a time before 1970.
+func (l *LastBackup) Record(ctx context.Context, taken time.Time) error {
+	if taken.UnixMilli() <= 0 {
+		return nil
+	}
+	return l.rows.Write(ctx, func(tx *replicated.Tx) error {
+		tx.Merge(l.row(taken))
+		return nil
+	})
+}
+
+// Learn is like Record for a time that another node has sent.
+func (l *LastBackup) Learn(ctx context.Context, taken time.Time) error {
+	if taken.UnixMilli() <= 0 {
+		return nil
+	}
+	return l.rows.Merge(ctx, l.row(taken))
+}

@@ -1,0 +1,193 @@
+package roster
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"rollcall/internal/admin/health"
+)
+
+const (
+	// maxGone limits the members that a record keeps after they have gone, and the forgotten ones.
+	maxGone = 1024
+	// fullCopies is the number of nodes that store each user in a cluster that is large enough.
+	fullCopies = 3
+)
+
+// Record is what a node knows about the members of its cluster. Nodes store and exchange it as JSON.
+type Record struct {
+	Began     time.Time   `json:"began"` // time of the first update
+	Entries   []Entry     `json:"members"`
+	Forgotten []Forgotten `json:"forgotten,omitempty"`
+}
+
+// Entry is a member in a record.
+type Entry struct {
+	health.Member
+	// Replaced means that the member is gone, and that other nodes have all of its data. Its disk may still have it too.
+	Replaced bool `json:"replaced,omitempty"`
+	// Outlived means that another member that stores users was running when this one went. Otherwise it may have been
+	// the last, and have acknowledged changes alone.
+	Outlived bool `json:"outlived,omitempty"`
+}
+
+func (e Entry) leftGateway() bool { return e.State == health.Left && !e.Stores }
+
+// Absent reports whether the member is gone, and the cluster needs it back.
+func (e Entry) Absent() bool { return !e.Live() && !e.Replaced }
+
+// Forgotten keeps a member that an operator has forgotten from returning with another node's record.
+type Forgotten struct {
+	ID      string    `json:"id"`
+	Started time.Time `json:"started"` // of its last process; a later one is a member again
+}
+
+func (r *Record) index(id string) int {
+	return slices.IndexFunc(r.Entries, func(e Entry) bool { return e.ID == id })
+}
+
+// isForgotten reports whether an operator has forgotten a member since it last ran.
+func (r *Record) isForgotten(m health.Member) bool {
+	return !m.Live() && slices.ContainsFunc(r.Forgotten, func(f Forgotten) bool {
+		return f.ID == m.ID && !m.Started.After(f.Started)
+	})
+}
+
+// update records the members that gossip lists now, including this node.
+func (r *Record) update(listed []health.Member, now time.Time) {
+	if r.Began.IsZero() {
+		r.Began = now
+	}
+	isListed := make(map[string]bool, len(listed))
+	var newcomers []health.Member
+	staying, before := 0, slices.Clone(r.Entries)
+	for _, m := range listed {
+		if isListed[m.ID] = true; m.Live() {
+			r.Forgotten = slices.DeleteFunc(r.Forgotten, func(f Forgotten) bool { return f.ID == m.ID })
+		}
+		if m.Live() && m.Stores && !m.Leaving {
+			staying++
+		}
+		switch i := r.index(m.ID); {
+		case i >= 0 && m.Live():
+			r.Entries[i] = Entry{Member: m}
+		case i >= 0:
+			e := &r.Entries[i]
+			e.Outlived = e.Outlived || e.Live() && outlived(m, before, listed)
+			if next := slices.IndexFunc(before, func(o Entry) bool { return o.ID != m.ID && succeeds(o.Member, m) }); e.Live() && next >= 0 {
+				newcomers = append(newcomers, before[next].Member)
+			}
+			e.Member = m
+		case m.Live():
+			newcomers = append(newcomers, m)
+			fallthrough
+		default:
+			r.Entries = append(r.Entries, Entry{Member: m})
+		}
+	}
+	for i := range r.Entries {
+		e := &r.Entries[i]
+		if e.Live() && !isListed[e.ID] { // this node has restarted and has not met the member since
+			e.State, e.Since = health.Dead, now
+		}
+		if e.State == health.Left && (!e.Stores || staying >= fullCopies) { // it has handed its users over
+			e.Replaced = true
+		}
+	}
+	r.trim()
+	for _, m := range newcomers {
+		r.replaceWith(m)
+	}
+}
+
+// succeeds reports whether m has the address of old, like a node that was restarted with an empty disk. That can be
+// sooner than gossip notices the end of old.
+func succeeds(m, old health.Member) bool { return m.Live() && m.Addr != "" && m.Addr == old.Addr }
+
+// outlived reports whether another member that stores users ran before m went, and still runs.
+func outlived(m health.Member, before []Entry, listed []health.Member) bool {
+	return slices.ContainsFunc(listed, func(o health.Member) bool {
+		return o.Live() && o.Stores && !succeeds(o, m) && slices.ContainsFunc(before, func(e Entry) bool { return e.ID == o.ID && e.Live() })
+	})
+}
+
+// trim removes the forgotten members. Of too many that have gone it removes the oldest, first those that stored no users.
+func (r *Record) trim() {
+	r.Entries = slices.DeleteFunc(r.Entries, func(e Entry) bool { return r.isForgotten(e.Member) })
+	surplus := -maxGone
+	for _, e := range r.Entries {
+		if !e.Live() {
+			surplus++
+		}
+	}
+	for _, stores := range []bool{false, true} {
+		r.Entries = slices.DeleteFunc(r.Entries, func(e Entry) bool {
+			drop := surplus > 0 && !e.Live() && e.Stores == stores
+			if drop {
+				surplus--
+			}
+			return drop
+		})
+	}
+	r.Forgotten = r.Forgotten[max(len(r.Forgotten)-maxGone, 0):]
+}
+
+// replaceWith marks one absent member as replaced by the new member m. It must have ended before m started, and m must
+// have all its roles. One with the same name as m is preferred. A member that stores users is replaced only if it
+// was outlived and no other such member is absent, because otherwise it may have changes that no running node has.
+func (r *Record) replaceWith(m health.Member) {
+	stores := 0
+	for _, e := range r.Entries {
+		if e.Absent() && e.Stores {
+			stores++
+		}
+	}
+	fits := func(e Entry) bool {
+		return e.Absent() && (m.Started.After(e.Since) || succeeds(m, e.Member)) && (!e.Stores || m.Stores && e.Outlived && stores == 1) && (m.Gateway || !e.Gateway)
+	}
+	i := slices.IndexFunc(r.Entries, func(e Entry) bool { return fits(e) && e.Name == m.Name })
+	if i < 0 {
+		i = slices.IndexFunc(r.Entries, fits)
+	}
+	if i >= 0 {
+		r.Entries[i].Replaced = true
+	}
+}
+
+// learn adds what another node knows about members that have gone.
+func (r *Record) learn(other *Record) {
+	for _, f := range other.Forgotten {
+		if i := r.index(f.ID); (i < 0 || !r.Entries[i].Live()) && !r.isForgotten(health.Member{ID: f.ID, Started: f.Started, State: health.Dead}) {
+			r.Forgotten = append(r.Forgotten, f)
+		}
+	}
+	for _, e := range other.Entries {
+		switch i := r.index(e.ID); {
+		case e.Live():
+		case i < 0:
+			r.Entries = append(r.Entries, e)
+		case r.Entries[i].Live():
+		case e.Started.After(r.Entries[i].Started):
+			r.Entries[i] = e
+		case e.Started.Equal(r.Entries[i].Started):
+			own := &r.Entries[i]
+			if e.Since.Before(own.Since) {
+				own.State, own.Since = e.State, e.Since
+			}
+			own.Replaced, own.Outlived, own.Protocol = own.Replaced || e.Replaced, own.Outlived || e.Outlived, max(own.Protocol, e.Protocol)
+		}
+	}
+	r.trim()
+}
+
+// forget removes and returns the members that have the given name or id and are gone.
+func (r *Record) forget(member string) (forgotten []health.Member) {
+	for _, e := range r.Entries {
+		if !e.Live() && (e.ID == member || strings.EqualFold(e.Label(), member)) {
+			forgotten, r.Forgotten = append(forgotten, e.Member), append(r.Forgotten, Forgotten{e.ID, e.Started})
+		}
+	}
+	r.trim()
+	return forgotten
+}

@@ -1,0 +1,143 @@
+// Package roster keeps a node's lasting list of the members of its cluster. It is what "all nodes" means for backups,
+// purges and the guards for mixed releases.
+//
+// Gossip drops a dead member after a day, and at every restart. The roster keeps it until an operator forgets it. The
+// package never contacts another node.
+package roster
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rollcall/cluster/topology"
+	"rollcall/internal/admin/health"
+)
+
+// Roster is one node's list. Its methods are safe for concurrent use, and its reads never block.
+type Roster struct {
+	file string
+	log  *slog.Logger
+
+	current atomic.Pointer[Record]
+	known   atomic.Bool
+
+	mu      sync.Mutex // serializes changes
+	written []byte     // the content of the file
+	failing bool       // the last attempt to write the file has failed
+}
+
+// Open returns the roster of the node's last run. A file that cannot be read is logged and begun anew. Without a file
+// name, the roster is kept only in memory.
+func Open(file string, log *slog.Logger) *Roster {
+	r, record := &Roster{file: file, log: log}, &Record{}
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, record)
+	}
+	if err != nil && file != "" && !errors.Is(err, fs.ErrNotExist) {
+		record = &Record{}
+		log.Warn("could not read the record of the cluster's members, so a new one is begun", "file", file, "error", err)
+	}
+	r.current.Store(record)
+	return r
+}
+
+// Record returns the current record. The caller must not modify it.
+func (r *Roster) Record() *Record { return r.current.Load() }
+
+// Members returns all members, whether or not they run. The caller must not modify them.
+func (r *Roster) Members() []Entry { return r.Record().Entries }
+
+// Absent returns the members that are gone, and that the cluster needs back.
+func (r *Roster) Absent() (absent []health.Member) {
+	for _, e := range r.Members() {
+		if e.Absent() {
+			absent = append(absent, e.Member)
+		}
+	}
+	return absent
+}
+
+// LacksStore reports whether the cluster needs a member that stores users and is not in t. The two lists change at
+// different moments, so a member may be alive in the roster before or after it takes part.
+func (r *Roster) LacksStore(t *topology.Table) bool {
+	return slices.ContainsFunc(r.Members(), func(e Entry) bool {
+		_, takesPart := t.Member(e.ID)
+		return e.Stores && !e.Replaced && !takesPart
+	})
+}
+
+// Older returns the name of a member whose protocol is known to be earlier than the given one, or "". It leaves out pure
+// gateways that have left, because an upgrade may replace them by new ones.
+func (r *Roster) Older(protocol uint32) string {
+	for _, e := range r.Members() {
+		if e.Protocol != 0 && e.Protocol < protocol && !e.leftGateway() {
+			return e.Label()
+		}
+	}
+	return ""
+}
+
+// Known reports whether SetKnown has been called.
+func (r *Roster) Known() bool { return r.known.Load() }
+
+// SetKnown records that the node has joined its cluster, and has asked the other members for their records.
+func (r *Roster) SetKnown() { r.known.Store(true) }
+
+// Update records the members that gossip lists, including this node. It calls listed itself, so that an older list never
+// follows a newer one.
+func (r *Roster) Update(listed func() []health.Member, now time.Time) {
+	r.change(func(record *Record) { record.update(listed(), now.UTC()) })
+}
+
+// Learn adds what another node knows about members that have gone.
+func (r *Roster) Learn(other *Record) { r.change(func(record *Record) { record.learn(other) }) }
+
+// Forget removes and returns the members that have the given name or id and are gone.
+func (r *Roster) Forget(member string) (forgotten []health.Member) {
+	r.change(func(record *Record) { forgotten = record.forget(member) })
+	return forgotten
+}
+
+func (r *Roster) change(apply func(*Record)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old := r.Record()
+	next := &Record{Began: old.Began, Entries: slices.Clone(old.Entries), Forgotten: slices.Clone(old.Forgotten)}
+	apply(next)
+	r.current.Store(next)
+	err := r.save(next)
+	if err != nil && !r.failing {
+		r.log.Warn("could not save the record of the cluster's members", "error", err)
+	}
+	r.failing = err != nil
+}
+
+// save writes the file if its content has changed.
+func (r *Roster) save(record *Record) error {
+	text, err := json.Marshal(record)
+	if err != nil || r.file == "" || bytes.Equal(text, r.written) {
+		return err
+	}
+	f, err := os.OpenFile(r.file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	// Without the sync, a loss of power could empty the files of all nodes at once.
+	_, err = f.Write(text)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), r.file)
+	}
+	if err == nil {
+		r.written = text
+	}
+	return err
+}

@@ -1,0 +1,18 @@
+// Package release knows the numbers of Rollcall's releases. It is pure.
+package release
+
+import "strings"
+
+// Last is the number of the latest release. A later build has it with a suffix, as in 0.3.0+20261227120000.
+const Last = "0.3.0"
+
+// unnumbered has the releases that do not know their own numbers, by the protocol that they speak between nodes.
+var unnumbered = map[uint32]string{2: "0.1.0", 4: "0.2.0", 8: "0.3.0"}
+
+// OfMember returns the version of a member from the version and the protocol that it announces.
+func OfMember(announced string, protocol uint32) string {
+	if number, ok := unnumbered[protocol]; ok && (announced == "" || announced == "devel" || strings.HasPrefix(announced, "0.0.")) {
+		return number
+	}
+	return announced
+}

@@ -1,0 +1,118 @@
+// Package clusterdata assembles what a node holds beside its users: the replicated table with every kind of row, and the
+// history of presence. It has no rule of its own, and its parts keep their own promises about order and durability.
+package clusterdata
+
+import (
+	"fmt"
+	"time"
+
+	"rollcall/cluster"
+	"rollcall/internal/clusterdata/clusterhistory"
+	"rollcall/internal/replicated"
+	"rollcall/internal/replicated/apikey"
+	"rollcall/internal/replicated/connectorstore"
+	"rollcall/internal/replicated/cookiekeys"
+	"rollcall/internal/replicated/oldnodes"
+	"rollcall/internal/replicated/policy"
+	"rollcall/internal/replicated/revocation"
+	"rollcall/internal/replicated/signouts"
+	"rollcall/persistence"
+	"rollcall/presence"
+)
+
+// Data is one node's copy. All its parts are safe for concurrent use.
+type Data struct {
+	Table       *replicated.Table
+	Policies    *policy.Policies
+	Revocations *revocation.Revocations
+	Keys        *apikey.Keys
+	CookieKeys  *cookiekeys.Keys
+	SignOuts    *signouts.SignOuts
+	Connectors  *connectorstore.Store
+	History     *clusterhistory.Service
+}
+
+// Holder makes the struct that embeds it an argument of Of, and adds no exported name to it.
+type Holder struct{ held *Data }
+
+// Hold returns a Holder of d.
+func Hold(d *Data) Holder { return Holder{d} }
+
+func (h Holder) data() *Data { return h.held }
+
+// Of returns the data of an *actors.System. That type is API, so it has no exported way to data that is not.
+func Of(system interface{ data() *Data }) *Data { return system.data() }
+
+// Config configures Open.
+type Config struct {
+	Node          *cluster.Node
+	Table         replicated.Config     // without Self, Node, Disk and AskPrevious
+	History       clusterhistory.Config // without Node and Policies
+	Disk          *persistence.Store    // stores all rows but policies; if nil, they are kept only in memory
+	PolicyStore   policy.Store
+	PolicyChanged func(presence.TenantID)
+}
+
+// Open loads the rows and registers the handlers of messages. The caller starts the table once the node has members, and
+// closes the table and the history.
+func Open(c Config) (d *Data, err error) {
+	d, old := &Data{}, &oldnodes.Translator{Node: c.Node}
+	c.Table.Self, c.Table.Node, c.Table.AskPrevious = c.Node.ID, c.Node, old.Ask
+	if c.Disk != nil {
+		c.Table.Disk = c.Disk
+	}
+	if d.Table, err = replicated.Open(c.Table); err != nil {
+		err = fmt.Errorf("load the erasures: %w", err)
+	} else {
+		err = d.load(c, c.Table.Now)
+	}
+	if err != nil {
+		d.Table.Close()
+		return nil, err
+	}
+	old.Table = d.Table
+	old.Register()
+	d.Table.Register(c.Node)
+	c.History.Node, c.History.Policies = c.Node, d.Policies
+	d.History = clusterhistory.Start(c.History)
+	return d, nil
+}
+
+func (d *Data) load(c Config, now func() time.Time) (err error) {
+	if d.Policies, err = policy.Load(d.Table, c.PolicyStore, c.PolicyChanged); err != nil {
+		return fmt.Errorf("load the tenants' policies: %w", err)
+	}
+	if d.Revocations, err = revocation.Load(d.Table, c.Disk, now); err != nil {
+		return fmt.Errorf("load the revocations of tokens: %w", err)
+	}
+	if d.Keys, err = apikey.Load(d.Table, now); err != nil {
+		return fmt.Errorf("load the API keys: %w", err)
+	}
+	if d.CookieKeys, err = cookiekeys.Load(d.Table, now); err != nil {
+		return fmt.Errorf("load the keys of the page's cookies: %w", err)
+	}
+	if d.SignOuts, err = signouts.Load(d.Table, now); err != nil {
+		return fmt.Errorf("load the page's ended sessions: %w", err)
+	}
+	d.Revocations.EndSessionsWith(d.SignOuts.Note)
+	if d.Connectors, err = connectorstore.Load(d.Table, now); err != nil {
+		return fmt.Errorf("load the calendar links and the reports of connectors: %w", err)
+	}
+	return nil
+}
+
+// NewerFeatures names the features in use that a member before cluster.DirectoryProtocol would ignore.
+func (d *Data) NewerFeatures(now time.Time) (names []string) {
+	if d.Policies.Any(func(r presence.Rules) bool { return r.OptIn }) {
+		names = append(names, "optIn")
+	}
+	if d.Policies.Any(func(r presence.Rules) bool { return r.Mutual }) {
+		names = append(names, "mutualHiding")
+	}
+	for key := range d.Keys.All() {
+		if key.Valid(now) {
+			return append(names, "API keys")
+		}
+	}
+	return names
+}

@@ -1,0 +1,261 @@
+// Package clusterhistory maintains the users' presence history on a node and queries it across the cluster.
+//
+// It flushes and compacts the node's history files, answers other nodes' requests from them, and fetches
+// records that the node missed. The history is best effort: its failures are logged and never affect presence.
+// Package persistence/history defines the files; user actors create the records.
+package clusterhistory
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/cluster"
+	"rollcall/cluster/ratelog"
+	"rollcall/cluster/topology"
+	"rollcall/internal/replicated/policy"
+	"rollcall/messages"
+	"rollcall/panics"
+	"rollcall/persistence"
+	"rollcall/persistence/history"
+	"rollcall/presence"
+)
+
+const (
+	minProtocol   = 4   // the first version of the protocol between nodes that supports a history
+	readers       = 2   // goroutines that answer requests
+	maxQueued     = 256 // requests that may wait for a reader
+	flushInterval = time.Second
+	sweepPeriod   = time.Hour // every bucket is compacted once in this period
+)
+
+// Config configures a Service.
+type Config struct {
+	Node     *cluster.Node
+	Policies *policy.Policies
+	Log      *slog.Logger
+	Now      func() time.Time
+	Panics   *panics.Log
+	// AskUser sends q to the user's actor and waits for the answer.
+	AskUser func(ctx context.Context, u presence.UserID, q *messages.ReadSources) (*messages.Sources, error)
+
+	Files     *history.Log                                      // nil if this node keeps no history
+	LocalCopy func(presence.UserID) (persistence.Commit, error) // reads a user from this node's disk; required with Files
+	LeaseTime time.Duration                                     // how long a session lives without renewal
+}
+
+// Service is one node's part in the history. A node that keeps no history can still query the others.
+type Service struct {
+	cfg      Config
+	requests chan request
+	warnings *ratelog.Log
+	stop     context.CancelFunc
+	running  sync.WaitGroup
+}
+
+type request struct {
+	msg   proto.Message
+	reply func(proto.Message)
+}
+
+// Start returns a Service. If the node keeps a history, it also registers the message handlers and
+// starts the background goroutines.
+func Start(c Config) *Service {
+	s := &Service{cfg: c}
+	if !s.Enabled() {
+		return s
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	s.requests, s.warnings, s.stop = make(chan request, maxQueued), ratelog.New(c.Log, c.Now), stop
+	cluster.HandleAll(c.Node, s.enqueue, &messages.ReadSources{}, &messages.ReadHistory{}, &messages.PullHistory{}, &messages.EraseHistory{})
+	s.running.Go(func() { s.writeFiles(ctx) })
+	s.running.Go(func() { s.repair(ctx) })
+	for range readers {
+		s.running.Go(func() { s.serveRequests(ctx) })
+	}
+	return s
+}
+
+// Close stops the goroutines and flushes the remaining records.
+func (s *Service) Close() {
+	if s.Enabled() {
+		s.stop()
+		s.running.Wait()
+		s.warn(s.cfg.Files.Flush(s.retention()))
+	}
+}
+
+// Enabled reports whether this node keeps a history.
+func (s *Service) Enabled() bool { return s.cfg.Files != nil }
+
+// SupportedBy reports whether a member runs a release that supports the history.
+func (s *Service) SupportedBy(m topology.Member) bool {
+	return m.ID == s.cfg.Node.ID || m.Protocol >= minProtocol
+}
+
+// retention returns how long each tenant's records are kept. Until the policies are known, that is the maximum.
+func (s *Service) retention() history.Retention {
+	return history.Retention{Now: s.cfg.Now(), Of: func(t presence.TenantID) time.Duration {
+		if p, err := s.cfg.Policies.Known(t); err == nil {
+			return p.History
+		}
+		return presence.MaxHistory
+	}}
+}
+
+func (s *Service) writeFiles(ctx context.Context) {
+	defer s.cfg.Panics.All("writing the history files")
+	flush, sweep := time.NewTicker(flushInterval), time.NewTicker(sweepPeriod/history.Buckets)
+	defer flush.Stop()
+	defer sweep.Stop()
+	// Start compacting at a bucket that depends on the time, so that a node that restarts often still reaches all
+	// buckets.
+	bucket := int(s.cfg.Now().Unix() % history.Buckets)
+	for {
+		select {
+		case <-flush.C:
+			s.warn(s.cfg.Files.Flush(s.retention()))
+		case <-sweep.C:
+			bucket = (bucket + 1) % history.Buckets
+			s.warn(s.cfg.Files.Compact(bucket, nil, s.retention()))
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Service) warn(err error) {
+	if err != nil {
+		s.warnings.Warn(s.cfg.Node.ID, "the history cannot be read or written; presence is not affected", "error", err)
+	}
+}
+
+// enqueue passes a request to the reader goroutines, or refuses it if their queue is full.
+func (s *Service) enqueue(_ string, msg proto.Message, reply func(proto.Message)) {
+	select {
+	case s.requests <- request{msg, reply}:
+	default:
+		reply(messages.StatusOf(messages.ErrOverloaded))
+	}
+}
+
+func (s *Service) serveRequests(ctx context.Context) {
+	defer s.cfg.Panics.All("serving history requests")
+	for {
+		select {
+		case r := <-s.requests:
+			s.serveRequest(r)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Service) serveRequest(r request) {
+	defer s.cfg.Panics.One("a history request")
+	var answer proto.Message
+	var err error
+	switch m := r.msg.(type) {
+	case *messages.PullHistory:
+		answer, err = s.cfg.Files.Differing(m)
+	case *messages.ReadHistory:
+		answer, err = s.readLocal(m)
+	case *messages.ReadSources:
+		answer, err = s.storedSources(m)
+	case *messages.EraseHistory:
+		answer, err = s.eraseLocal(m)
+	}
+	if s.warn(err); err != nil {
+		answer = messages.StatusOf(err)
+	}
+	r.reply(answer)
+}
+
+func (s *Service) readLocal(m *messages.ReadHistory) (*messages.HistoryPage, error) {
+	u, err := messages.ToUser(m.User)
+	if err != nil {
+		return nil, err
+	}
+	records, err := s.cfg.Files.Read(u)
+	return &messages.HistoryPage{Records: records}, err
+}
+
+// storedSources reads a user's sources from this node's disk, for when the user's actor is unreachable. Lease renewals
+// and device activity are not stored, so sessions get the same grace period that a new owner would give them.
+func (s *Service) storedSources(q *messages.ReadSources) (*messages.Sources, error) {
+	u, err := messages.ToUser(q.User)
+	if err != nil {
+		return nil, err
+	}
+	c, err := s.cfg.LocalCopy(u)
+	var r presence.Record
+	for _, e := range c.Elements {
+		if Wanted(q, e.Key) {
+			r.Merge(e)
+		}
+	}
+	now, rules := s.cfg.Now(), s.cfg.Policies.Of(u.Tenant).Rules
+	until := now.Add(s.cfg.LeaseTime).UnixMilli()
+	r.ClearErased()
+	r.GraceLeases(until)
+	r.GraceActivity(c.State, now, until, rules.IdleAfter)
+	m := NewSources(s.cfg.Node.ID, rules, c.State, c.Version, now)
+	m.Incomplete = true
+	for _, e := range r.Elements() {
+		m.Elements = append(m.Elements, messages.FromElement(e))
+	}
+	return m, err
+}
+
+// eraseLocal erases a user's history on this node and returns the keys of the user's stored watch lists.
+func (s *Service) eraseLocal(m *messages.EraseHistory) (*messages.HistoryErased, error) {
+	u, err := messages.ToUser(m.User)
+	if err != nil {
+		return nil, err
+	}
+	if m.Until != 0 {
+		s.cfg.Files.Append(history.Erasure(u, presence.Version(m.Until)))
+	}
+	c, err := s.cfg.LocalCopy(u)
+	a := &messages.HistoryErased{}
+	for _, e := range c.Elements {
+		if _, ok := e.Value.(presence.Watch); ok {
+			a.Lists = append(a.Lists, string(e.Key))
+		}
+	}
+	return a, err
+}
+
+// Purge removes from this node's files the records that the users' erasure markers cover.
+func (s *Service) Purge(markers map[presence.UserID]presence.Element) error {
+	if !s.Enabled() {
+		return nil
+	}
+	var erasures []history.Record
+	for u, marker := range markers {
+		erasures = append(erasures, history.Erasure(u, marker.Stamp.Version))
+	}
+	return s.cfg.Files.Erase(erasures, s.retention())
+}
+
+// NewSources returns a Sources message with a user's state and the tenant's rules, but no elements yet.
+func NewSources(node string, rules presence.Rules, state presence.State, v presence.Version, now time.Time) *messages.Sources {
+	return &messages.Sources{
+		State: messages.FromState(state), Version: uint64(v), Node: node, At: now.UnixMilli(),
+		IdleAfterMs: rules.IdleAfter.Milliseconds(), AwayAfterMs: rules.AwayAfter.Milliseconds(), Unseen: rules.Unseen, OptIn: rules.OptIn,
+		WithoutDevice: rules.WithoutDevice,
+	}
+}
+
+// Wanted reports whether the element with key k belongs in the answer to q. Watch lists do not, nor do
+// blocks of anyone but the viewer in question.
+func Wanted(q *messages.ReadSources, k presence.Key) bool {
+	switch k.Kind() {
+	case presence.KindWatch, presence.KindBlock, presence.KindFavourite:
+		return string(k) == q.Block
+	}
+	return true
+}

@@ -1,0 +1,72 @@
+// Package addresses decides which user a mail address names in a tenant's directory.
+//
+// A wrong answer would publish one person's presence for another. So an address counts only if an import or the
+// identity provider vouches for it, and an address that two people share names nobody.
+package addresses
+
+import (
+	"strings"
+
+	"rollcall/internal/base/parse"
+	"rollcall/internal/directory"
+	"rollcall/presence"
+)
+
+// Naming says how the tokens of a tenant identify its users.
+type Naming uint8
+
+// The values of Naming.
+const (
+	ByGUID Naming = iota // every token has a GUID
+	ByName               // an id may be derived from a name
+	ByMail               // an id is derived from a mail address
+)
+
+// User returns the user that a name or mail address refers to, or false if the directory has no match. The user may be
+// deactivated.
+//
+// If the tenant derives user ids from names, an id can be derived from text in some letter case. That user is preferred if they have
+// a directory entry. If the ids are derived from mail addresses, the directory never selects a different person, and
+// only corrects the letter case.
+func User(s *directory.Snapshot, text string, naming Naming) (presence.UserID, bool) {
+	if !s.Enabled() {
+		return presence.UserID{}, false
+	}
+	if naming != ByGUID {
+		if u, ok := s.Named(text); ok || naming == ByMail {
+			return u, ok
+		}
+	}
+	if !strings.Contains(text, "@") {
+		return presence.UserID{}, false
+	}
+	if p, ok := s.ByMail(text); ok {
+		return p.User, true
+	}
+	// At many providers people choose their own user name, so ignore a name that came only from a token's claims.
+	if p, ok := s.ByUserName(text); ok && p.Source.Listed() && len(s.Find(directory.FieldMail, text)) == 0 {
+		return p.User, true
+	}
+	return presence.UserID{}, false
+}
+
+// Aliases returns the other ids under which the user u may have been locked out: that of a mail address in lower case,
+// that of the directory's spelling of the name, and the person's former ids. name is the text from which u derives, or "".
+// s may be nil.
+func Aliases(s *directory.Snapshot, u presence.UserID, name string) (ids []presence.UserID) {
+	if lower, ok := parse.LowerCaseAddress(u.Tenant, name); ok {
+		ids = append(ids, lower)
+	}
+	if s == nil {
+		return ids
+	}
+	if name != "" {
+		if listed, ok := s.Named(name); ok && listed != u {
+			u, ids = listed, append(ids, listed)
+		}
+	}
+	if s.HasRenamed() {
+		ids = append(ids, s.RetiredIDs(u)...)
+	}
+	return ids
+}

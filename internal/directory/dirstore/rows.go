@@ -1,0 +1,93 @@
+package dirstore
+
+import (
+	"bytes"
+
+	"rollcall/internal/directory"
+	"rollcall/internal/replicated"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// Prefix begins the keys of all rows of directories.
+const Prefix = 'd'
+
+// rowKey returns the key of a record's row. All records of one user get the same bucket.
+func rowKey(id presence.TenantID, r directory.Record) []byte {
+	return r.AppendKey(replicated.BucketPrefix(Prefix, id, r.Subject()))
+}
+
+// userPrefix returns the beginning of the keys of a user's rows.
+func userPrefix(u presence.UserID) []byte {
+	return append(append(replicated.BucketPrefix(Prefix, u.Tenant, u.MRI), u.MRI...), 0)
+}
+
+// IsRow reports whether a stored row belongs to a directory.
+func IsRow(row *messages.Row) bool { return len(row.Key) > replicated.RestAt && row.Key[0] == Prefix }
+
+// recordOf converts a row to a record. It reports false for a row from a newer release, which is still stored and
+// replicated.
+func recordOf(r *messages.Row) (directory.Record, bool) {
+	return directory.ParseRecord(replicated.KeyText(r)[replicated.RestAt:], r.Value)
+}
+
+func live(r *messages.Row) bool { return len(r.GetValue()) > 0 }
+
+// createdAt returns the version at which a row's content came into being. For an entry that is before its changes.
+func createdAt(r *messages.Row, record *directory.Record) uint64 {
+	if record.IsEntry() {
+		return versionsOf(r).created
+	}
+	return r.Version
+}
+
+// erase deletes an erased user's row, even if the entry was changed after the erasure.
+func erase(item *replicated.Item, erasedAt func(presence.UserID) uint64) *messages.Row {
+	u, personal := UserOf(item.Row)
+	if !personal || !live(item.Row) {
+		return nil
+	}
+	at := erasedAt(u)
+	if at == 0 {
+		return nil
+	}
+	if record, _ := recordOf(item.Row); createdAt(item.Row, &record) > at {
+		return nil
+	}
+	return deletion(item.Row, at)
+}
+
+// PersonOf returns the user whose directory entry a stored row holds or deletes. It reports false for any other row.
+func PersonOf(row *messages.Row) (presence.UserID, bool) {
+	if !IsRow(row) {
+		return presence.UserID{}, false
+	}
+	r, ok := recordOf(row)
+	return presence.UserID{Tenant: replicated.TenantOf(row.Key), MRI: r.Person()}, ok && r.Person() != ""
+}
+
+// UserOf returns the user whose entry, photo or membership a stored row holds or deletes. It reports false for any other
+// row.
+func UserOf(row *messages.Row) (presence.UserID, bool) {
+	if !IsRow(row) {
+		return presence.UserID{}, false
+	}
+	mri, _, _ := bytes.Cut(row.Key[replicated.RestAt:], []byte{0})
+	return presence.UserID{Tenant: replicated.TenantOf(row.Key), MRI: string(mri)}, len(mri) > 0
+}
+
+// Deactivates reports whether a stored row holds the entry of a deactivated person.
+func Deactivates(row *messages.Row) bool {
+	_, ok := PersonOf(row)
+	return ok && headOf(row.Value).inactive
+}
+
+// IsLeaver reports whether a stored row records that a source has deleted a person, under whichever user.
+func IsLeaver(row *messages.Row) bool {
+	if !IsRow(row) {
+		return false
+	}
+	r, known := recordOf(row)
+	c, _ := r.AsCutoff()
+	return known && c.IsLeft()
+}

@@ -1,0 +1,239 @@
+package dirstore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rollcall/cluster"
+	"rollcall/internal/directory"
+	"rollcall/internal/replicated"
+	"rollcall/messages"
+	"rollcall/panics"
+	"rollcall/presence"
+)
+
+// MaxTenants is the largest number of tenants that can have a directory.
+const MaxTenants = 10_000
+
+// Config configures a Service. Only DefaultOn is optional.
+type Config struct {
+	Table      *replicated.Table
+	SCIM       Attributes
+	DefaultOn  bool        // a directory is on until it is turned off, as in development mode
+	MemberAway func() bool // reports whether a member that stores data is not among the table's members
+	Panics     *panics.Log
+}
+
+// Service is this node's copy of all directories. Its methods are safe for concurrent use.
+type Service struct {
+	cfg     Config
+	tenants atomic.Pointer[map[presence.TenantID]*tenant] // those that have rows
+
+	mu        sync.Mutex // guards listeners, and serializes changes of tenants
+	listeners []func(directory.Event)
+}
+
+// tenant is one tenant's directory on this node.
+type tenant struct {
+	all     atomic.Pointer[directory.Snapshot]
+	visible atomic.Pointer[directory.Snapshot]
+}
+
+func (t *tenant) publish(s *directory.Snapshot) {
+	t.all.Store(s)
+	t.visible.Store(s.Visible())
+}
+
+// Open adds the stored directories to the table.
+func Open(c Config) (*Service, error) {
+	s := &Service{cfg: c}
+	_, err := c.Table.Add(replicated.Kind{
+		Prefix: Prefix, Protocol: cluster.DirectoryProtocol, Unit: time.Microsecond, Changed: s.merge, PrefixOf: userPrefix, Erase: erase,
+		Resolve: func(b *replicated.Batch) { newResolver(b, s.snapshot(tenantOf(b.Section())), c.SCIM).resolve() },
+		Large: &replicated.Large{
+			Load: s.load,
+			Tidy: func(b *replicated.Batch) { tidy(b, s.snapshot(tenantOf(b.Section()))) },
+			MayHaveAttachment: func(r *messages.Row) bool {
+				record, known := recordOf(r)
+				return !known || record.PhotoOwner() != ""
+			},
+		},
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the directories: %w", err)
+	}
+	return s, nil
+}
+
+func (s *Service) load(rows iter.Seq[*messages.Row]) {
+	builders := map[presence.TenantID]*directory.Builder{}
+	for r := range rows {
+		id := replicated.TenantOf(r.Key)
+		if builders[id] == nil {
+			builders[id] = directory.New(id, s.cfg.DefaultOn).Builder()
+		}
+		if record, known := recordOf(r); known && live(r) {
+			builders[id].Add(&record)
+		}
+	}
+	tenants := make(map[presence.TenantID]*tenant, len(builders))
+	for id, b := range builders {
+		tenants[id] = &tenant{}
+		tenants[id].publish(b.Snapshot())
+	}
+	s.tenants.Store(&tenants)
+}
+
+// merge shows rows that have come into force.
+func (s *Service) merge(section *replicated.Section, items []*replicated.Item) {
+	records := make([]directory.Record, 0, len(items))
+	for _, item := range items {
+		if record, known := recordOf(item.Row); known {
+			records = append(records, record)
+		}
+	}
+	s.show(s.snapshot(tenantOf(section)).Merge(records), records)
+}
+
+// show replaces a tenant's directory by one that differs from it in the given records.
+func (s *Service) show(next *directory.Snapshot, records []directory.Record) {
+	before := s.snapshot(next.Tenant())
+	s.mu.Lock()
+	t, listeners := s.find(next.Tenant()), s.listeners
+	if t == nil {
+		t = &tenant{}
+		t.publish(before)
+		tenants := maps.Clone(*s.tenants.Load())
+		tenants[next.Tenant()] = t
+		s.tenants.Store(&tenants)
+	}
+	s.mu.Unlock()
+	if t.publish(next); len(listeners) == 0 {
+		return
+	}
+	event := directory.Compare(before, next, records)
+	for _, f := range listeners {
+		func() {
+			defer s.cfg.Panics.One("a listener of the directory")
+			f(event)
+		}()
+	}
+}
+
+// snapshot returns a tenant's directory with the entries that it hides while it is off.
+func (s *Service) snapshot(id presence.TenantID) *directory.Snapshot {
+	if t := s.find(id); t != nil {
+		return t.all.Load()
+	}
+	return directory.New(id, s.cfg.DefaultOn)
+}
+
+func (s *Service) section(id presence.TenantID) *replicated.Section {
+	return s.cfg.Table.Section(replicated.SectionOf(Prefix, id))
+}
+
+// Ready returns an error until this node has fetched the other members' directories.
+func (s *Service) Ready() error { return s.cfg.Table.Ready() }
+
+// Sum returns a checksum that is equal on nodes with the same directories, in all releases. It is 0 if there are none.
+// s may be nil.
+func (s *Service) Sum() (sum uint64) {
+	if s == nil {
+		return 0
+	}
+	for id := range *s.tenants.Load() {
+		sum += s.section(id).Sum()
+	}
+	return sum
+}
+
+// off is the directory of every tenant that has never had one.
+var off = directory.New(presence.TenantID{}, false)
+
+// Of returns a tenant's current directory, which is empty if it is off. s may be nil.
+func (s *Service) Of(id presence.TenantID) *directory.Snapshot {
+	if s == nil {
+		return off
+	}
+	if t := s.find(id); t != nil {
+		return t.visible.Load()
+	}
+	if s.cfg.DefaultOn {
+		return directory.New(id, true)
+	}
+	return off
+}
+
+// Tenants returns the tenants whose directory is on and has been written to, in ascending order.
+func (s *Service) Tenants() (ids []presence.TenantID) {
+	for id, t := range *s.tenants.Load() {
+		if t.visible.Load().Enabled() {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortFunc(ids, func(a, b presence.TenantID) int { return slices.Compare(a[:], b[:]) })
+	return ids
+}
+
+// OnChange registers f to be called for every later change, made at any node. The calls for one tenant are in order,
+// and each comes once the change is visible through the method Of. f must not block or write to the directory.
+func (s *Service) OnChange(f func(directory.Event)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.listeners = append(s.listeners, f)
+}
+
+// ChangedAt returns the time of the last write to a person's entry, by the writer's clock. It reports false if the person
+// has no entry, or if the disk cannot be read.
+func (s *Service) ChangedAt(u presence.UserID) (time.Time, bool) {
+	for _, record := range []directory.Record{directory.ListedRecord(u.MRI), directory.ClaimedRecord(u.MRI)} {
+		if item, _ := s.section(u.Tenant).Read(rowKey(u.Tenant, record)); item != nil && live(item.Row) {
+			return time.UnixMicro(int64(item.Version)), true
+		}
+	}
+	return time.Time{}, false
+}
+
+// Photo reads a person's photo from the disk. The error is directory.ErrNotFound if there is none.
+func (s *Service) Photo(u presence.UserID) (data []byte, contentType string, err error) {
+	if p, _ := s.Of(u.Tenant).Person(u); p.Photo == "" {
+		return nil, "", directory.ErrNotFound
+	}
+	item, err := s.section(u.Tenant).Read(rowKey(u.Tenant, directory.PhotoRecord(u.MRI)))
+	if err != nil || item == nil {
+		return nil, "", cmp.Or(err, directory.ErrNotFound)
+	}
+	if contentType, err = directory.PhotoType(item.Attachment); err != nil { // the photo has just been removed, or is damaged
+		return nil, "", directory.ErrNotFound
+	}
+	return item.Attachment, contentType, nil
+}
+
+func (s *Service) find(id presence.TenantID) *tenant { return (*s.tenants.Load())[id] }
+
+// ClientError converts an error of package directory into the error that clients see. It returns others unchanged.
+func ClientError(err error) error {
+	for _, t := range []struct {
+		kind error
+		wire *messages.Error
+	}{
+		{directory.ErrInvalid, messages.ErrBadRequest},
+		{directory.ErrConflict, messages.ErrBadRequest},
+		{directory.ErrLimit, messages.ErrBadRequest},
+		{directory.ErrCursor, messages.ErrBadRequest},
+		{directory.ErrNotFound, messages.ErrNotSubscribed}, // this error has the code not_found, despite its name
+		{directory.ErrOff, messages.ErrForbidden},
+	} {
+		if errors.Is(err, t.kind) {
+			return t.wire.With(err.Error())
+		}
+	}
+	return err
+}

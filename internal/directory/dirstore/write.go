@@ -1,0 +1,214 @@
+package dirstore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"rollcall/cluster"
+	"rollcall/internal/directory"
+	"rollcall/internal/replicated"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// compareWait is how long CatchUp waits for the comparison with the other members.
+const compareWait = time.Second
+
+// Begin implements directory.Store.
+func (s *Service) Begin(ctx context.Context) (context.Context, error) { return s.cfg.Table.Begin(ctx) }
+
+var errBehind = messages.ErrOverloaded.With("a node that is down or cut off may know more, try again when it is back")
+
+// CatchUp implements directory.Store.
+func (s *Service) CatchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, compareWait)
+	defer cancel()
+	away := s.cfg.MemberAway() // a member that returns during the comparison may be left out of it
+	if _, err := s.cfg.Table.CatchUp(ctx); err != nil || away || s.cfg.MemberAway() {
+		return errBehind
+	}
+	return nil
+}
+
+// Apply validates and writes a change, all or nothing. It waits as replicated.Section.Write does. The error is one of
+// package directory if the change was refused.
+func (s *Service) Apply(ctx context.Context, id presence.TenantID, c directory.Change) (directory.Summary, error) {
+	return s.Update(ctx, id, func(*directory.Snapshot) (directory.Change, error) { return c, nil })
+}
+
+// Update is like Apply, but derives the change from the current directory, which nothing else changes on this node
+// meanwhile. It calls derive at most once, and returns its error unchanged.
+func (s *Service) Update(ctx context.Context, id presence.TenantID, derive func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error) {
+	return s.update(ctx, id, func(tx *replicated.Tx, current *directory.Snapshot) (directory.Change, error) {
+		c, err := derive(current)
+		tx.Bulk = !c.Explicit
+		return c, err
+	})
+}
+
+// Import is like Update for a change that nobody repeats by itself. It writes only what differs from the directory, unless
+// some member may have rows that this node lacks: then the change is explicit.
+func (s *Service) Import(ctx context.Context, id presence.TenantID, derive func(*directory.Snapshot) (directory.Change, error)) (directory.Summary, error) {
+	ctx, err := s.Begin(ctx)
+	if err != nil {
+		return directory.Summary{}, err
+	}
+	behind := s.CatchUp(ctx)
+	return s.update(ctx, id, func(tx *replicated.Tx, current *directory.Snapshot) (directory.Change, error) {
+		c, err := derive(current)
+		tx.Bulk, c.Explicit = true, behind != nil
+		return c, err
+	})
+}
+
+func (s *Service) update(ctx context.Context, id presence.TenantID, derive func(*replicated.Tx, *directory.Snapshot) (directory.Change, error)) (summary directory.Summary, err error) {
+	if err := s.cfg.Table.Await(ctx); err != nil {
+		return summary, err
+	}
+	if !s.Of(id).Enabled() {
+		return summary, directory.ErrOff
+	}
+	err = s.write(ctx, id, func(w *writer) (*directory.Plan, error) {
+		c, err := derive(w.tx, w.before.Visible())
+		if err != nil {
+			return nil, err
+		}
+		if w.tx.Restricts = c.Restricts(); c.Explicit {
+			w.state(c.Fields)
+		}
+		p, err := w.before.Plan(c)
+		if err == nil {
+			summary = p.Summary
+		}
+		return p, err
+	})
+	if !replicated.InForce(err) {
+		return directory.Summary{}, err
+	}
+	return summary, err
+}
+
+// SetEnabled turns a tenant's directory on or off on all nodes. Turning it off deletes all of its entries.
+func (s *Service) SetEnabled(ctx context.Context, id presence.TenantID, on bool) error {
+	if err := s.cfg.Table.Require(cluster.DirectoryProtocol, "would let deactivated people in"); on && err != nil {
+		return err
+	}
+	return s.write(ctx, id, func(w *writer) (*directory.Plan, error) { return w.before.PlanSwitch(on), nil })
+}
+
+func (s *Service) write(ctx context.Context, id presence.TenantID, plan func(*writer) (*directory.Plan, error)) error {
+	if id == (presence.TenantID{}) {
+		return messages.ErrBadID.With("the tenant is missing")
+	}
+	if s.find(id) == nil && len(*s.tenants.Load()) >= MaxTenants {
+		return fmt.Errorf("%w: %d tenants can have one", directory.ErrLimit, MaxTenants)
+	}
+	return s.section(id).Write(ctx, func(tx *replicated.Tx) error {
+		w := &writer{tx: tx, before: s.snapshot(id), scim: s.cfg.SCIM}
+		p, err := plan(w)
+		if err == nil {
+			w.put(p)
+			tx.ShowBy(func() { s.show(p.Result, p.Records) })
+		}
+		return err
+	})
+}
+
+// writer converts the plan of one write to rows.
+type writer struct {
+	tx     *replicated.Tx
+	before *directory.Snapshot
+	scim   Attributes
+	stated []uint64 // the fields that count as written even if they do not change
+	whole  bool     // all fields do
+}
+
+func (w *writer) state(names []string) {
+	w.whole = slices.Contains(names, directory.AllFields)
+	for _, name := range names {
+		w.stated = append(w.stated, fieldID(name))
+	}
+}
+
+func (w *writer) key(r directory.Record) []byte { return rowKey(w.before.Tenant(), r) }
+
+func (w *writer) put(p *directory.Plan) {
+	passed := map[directory.Cutoff]bool{}
+	for i := range p.Records {
+		r := &p.Records[i]
+		row := &messages.Row{Key: w.key(*r), Value: r.Value, Attachment: p.Photos[r.PhotoOwner()]}
+		if from, moved := p.MovedPhotos[r.PhotoOwner()]; moved {
+			row.Attachment = w.tx.Row(w.key(directory.PhotoRecord(from))).GetAttachment()
+		}
+		if r.IsEntry() && live(row) {
+			v := w.versions(r, w.tx.Row(row.Key), p.MovedPeople[r.Person()])
+			row.Value = v.appendTo(row.Value)
+		}
+		for c := range r.Cutoffs {
+			if !passed[c] {
+				passed[c] = true
+				w.tx.After(w.key(c.Record()))
+			}
+		}
+		w.tx.Put(row)
+	}
+}
+
+// versions returns the versions of an entry that replaces old, which may be nil. movedFrom is the MRI of the user who has
+// had the entry, or "".
+func (w *writer) versions(r *directory.Record, old *messages.Row, movedFrom string) (v versions) {
+	h := headOf(r.Value)
+	lockOut := r.IsClaimed() && h.inactive
+	if live(old) && headOf(old.Value).identity == h.identity && !lockOut {
+		return w.edit(r, old)
+	}
+	if movedFrom != "" {
+		key := w.key(directory.ListedRecord(movedFrom))
+		if former := w.tx.Row(key); live(former) && !r.IsClaimed() {
+			v = w.edit(r, former)
+			v.origin = max(v.began(), w.tx.Row(w.key(h.left().Record())).GetVersion())
+			back := !live(old) && deletedAt(old) == v.created // the user's rows are those of this entry's last move
+			if v.created = own; v.of(activeField) != own && !back {
+				v.set(activeField, max(v.of(activeField), w.seenUntil(r, old)))
+			}
+			return v
+		}
+	}
+	if r.ActiveUnknown && !h.inactive {
+		v.set(activeField, w.seenUntil(r, old))
+	}
+	return v
+}
+
+// seenUntil returns a version of active that wins over the user's rows on this node, and loses against any newer write of it.
+func (w *writer) seenUntil(r *directory.Record, old *messages.Row) uint64 {
+	seen := activeAt(old)
+	if w.before.Deactivated(presence.UserID{Tenant: w.before.Tenant(), MRI: r.Person()}) {
+		seen = max(seen, activeAt(w.tx.Row(w.key(directory.ClaimedRecord(r.Person())))))
+	}
+	return seen + 1
+}
+
+// edit returns the versions of old, with the write's own for the fields that it changes or states.
+func (w *writer) edit(r *directory.Record, old *messages.Row) versions {
+	c := codec{w.scim, presence.UserID{Tenant: w.before.Tenant(), MRI: r.Person()}}
+	v := versionsOf(old)
+	active, written := v.of(activeField), w.stated
+	if w.whole {
+		v.others, v.edits, written = own, nil, nil
+	} else {
+		written = append(c.split(old.Value).differing(c.split(r.Value)), written...)
+	}
+	for _, field := range written {
+		v.set(field, own)
+	}
+	if r.ActiveUnknown && headOf(r.Value).inactive == headOf(old.Value).inactive {
+		v.set(activeField, active)
+	}
+	if len(v.edits) > maxEdits {
+		v.setAll(own)
+	}
+	return v
+}

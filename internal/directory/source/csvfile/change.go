@@ -1,0 +1,289 @@
+package csvfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"rollcall/internal/directory"
+	"rollcall/internal/directory/source/intake"
+	"rollcall/presence"
+)
+
+// Import is the change that importing a file would make to a snapshot of the directory.
+type Import struct {
+	Change      directory.Change
+	Managed     int                // people in the file who are left as they are, because SCIM or LDAP provides them
+	Deactivated int                // people who are active so far and inactive in the file
+	KeptOut     directory.Mentions // people who stay deactivated because the file does not say whether they are active
+	Missing     []directory.Person // people from earlier files who are not in this one
+	Skipped     int                // rows that name no person
+	Losses      []string           // describes what the change removes most of; the operator must confirm that
+	Warnings    []string
+
+	file    *File
+	before  *directory.Snapshot
+	numbers []int // the file's row number for each entry of Change.People
+	// present holds the users that the file names. If a row gives an existing entry a new user id, it holds the old id
+	// too.
+	present map[presence.UserID]bool
+	members map[string]*roster // by group id
+	order   []string           // the ids of the groups in members, in order of appearance
+	ids     map[string]string  // group ids by name
+
+	losses   intake.Losses
+	teamless int                // active people who lose their last group
+	stillIn  directory.Mentions // people whom the file deactivates in vain, because SCIM or LDAP provides them
+}
+
+// roster collects the changes to one group.
+type roster struct {
+	directory.Members
+	name string // empty if the file does not mention the group
+	gone int    // members whose entries are removed or moved
+}
+
+// Import compares the file with the directory. A field for which the file has no column keeps its value. If maxRemovals
+// is not 0, the change also removes the people whom an earlier file listed and this one does not. Import fails if there
+// are more than maxRemovals of those.
+func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
+	if err := f.keepMemberOf(s); err != nil {
+		return nil, err
+	}
+	m := &Import{
+		Skipped: f.skipped, Warnings: slices.Concat(f.warnings, f.groupWarnings()),
+		file: f, before: s, present: map[presence.UserID]bool{}, members: map[string]*roster{}, ids: map[string]string{},
+	}
+	m.Change.Fields = f.columns.stated()
+	for i := range f.rows {
+		m.addRow(&f.rows[i])
+	}
+	if m.addUnnamed(); len(m.present) == 0 {
+		return nil, errors.New("the file has a header but no people")
+	}
+	if m.stillIn.Count > 0 {
+		m.Warnings = append(m.Warnings, fmt.Sprintf("Not deactivated, because SCIM or LDAP provides them: %s. Deactivate them there.", m.stillIn))
+	}
+	active := 0
+	var stored directory.Person // one variable for all, because the pointer to it escapes
+	missing, err := s.People(directory.Query{Source: directory.CSV, Inactive: true, Match: func(p directory.Person) bool {
+		if stored = p; !p.Inactive {
+			active++
+		}
+		m.losses.Stored(&stored)
+		return !m.present[p.User]
+	}})
+	if err != nil {
+		return nil, err
+	}
+	if m.Missing = missing.Items; maxRemovals > 0 {
+		if len(m.Missing) > maxRemovals {
+			return nil, fmt.Errorf("%d people from earlier files are missing, such as %q, and --remove-missing allows %d: "+
+				"check that the file is complete", len(m.Missing), m.Missing[0].Name(), maxRemovals)
+		}
+		for _, p := range m.Missing {
+			m.Change.Leavers = append(m.Change.Leavers, p.User)
+			for _, id := range s.GroupIDsOf(p.User) {
+				m.roster(id).gone++
+			}
+		}
+	}
+	if m.Losses = m.losses.Large(); intake.Most(m.teamless, active) {
+		m.Losses = append(m.Losses, intake.Describe("teams", m.teamless, active))
+	}
+	return m, m.addGroups()
+}
+
+func (m *Import) addRow(one *row) {
+	p := one.person
+	p.SourceID = sourceID(one)
+	m.before.Respell(&p, one.name)
+	old, exists := m.before.Person(p.User)
+	hasLeft := one.managed && old.Inactive && !old.Source.Listed() // since the export
+	if exists && old.Source.Listed() && old.Source != directory.CSV || hasLeft {
+		if m.Managed++; p.Inactive && !old.Inactive {
+			m.stillIn.Add(&old)
+		}
+		// p.User may come from another letter case of the row's address. Mark the row's own spelling as present too,
+		// because an earlier file may have created an entry for it.
+		m.present[one.person.User] = true
+		return
+	}
+	if !one.stated {
+		p.Inactive, p.ActiveUnknown = m.before.WasInactive(&p), true
+	}
+	if old.Source == directory.Claims && m.file.IsExport() && m.isUnedited(one, p, &old) {
+		m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
+		return
+	}
+	if former, ok := m.before.BySourceID(directory.CSV, p.SourceID); ok && old.Source != directory.CSV {
+		// An earlier file listed the same person under a different user id. Treat that entry as the old one, because
+		// the directory will move it to this row's user id.
+		old, exists = former, true
+	}
+	if exists {
+		m.file.columns.keepOthers(&p, &old)
+		m.present[old.User] = true
+		if p.Inactive && !old.Inactive {
+			m.Deactivated++
+		}
+	}
+	if old.Source == directory.CSV {
+		m.losses.Replace(&p, &old)
+	}
+	if p.Inactive && !one.stated {
+		m.KeptOut.Add(&p)
+	}
+	m.present[p.User] = true
+	m.Change.People, m.numbers = append(m.Change.People, p), append(m.numbers, one.number)
+	if c := m.file.columns; c.groupsByColumn || c.groupsByDept {
+		current := m.before.GroupIDsOf(old.User)
+		if m.setGroups(p.User, current, one.groups); !p.Inactive && len(one.groups) == 0 && slices.ContainsFunc(current, m.isFromFile) {
+			m.teamless++
+		}
+	}
+}
+
+// isUnedited reports whether p, read from a row of an exported file, equals the stored entry. An export also contains
+// people who are known only from their sign-in. Importing such a row unchanged must not turn the person into a CSV
+// entry.
+func (m *Import) isUnedited(one *row, p directory.Person, old *directory.Person) bool {
+	m.file.columns.keepOthers(&p, old)
+	p.Source = old.Source
+	same := func(read, stored string) bool { return read == norm.NFC.String(stored) }
+	return (len(one.groups) == 0 || !m.file.columns.groupsByColumn) && slices.EqualFunc(exportRow(p, nil), exportRow(*old, nil), same)
+}
+
+// sourceID returns the key by which a later file finds the entry, even if that file names the user by another column.
+// The id column is used only if it holds a GUID. Plain numbers are not unique, because every spreadsheet numbers its
+// rows from 1.
+func sourceID(one *row) string {
+	if id, ok := presence.GUIDText(one.person.ExternalID); ok {
+		return id
+	}
+	return strings.ToLower(cmp.Or(one.person.UserName, one.name))
+}
+
+// stated returns the fields for which the file has columns, as Change.Fields names them.
+func (c *columns) stated() (names []string) {
+	other := map[string]string{
+		fieldID: "externalId", fieldMobile: fieldPhone, fieldInactive: fieldActive, fieldEmployment: fieldActive, fieldExpires: fieldActive,
+	}
+	for _, f := range fields {
+		if c.has(f.name) && f.name != fieldGroups || f.name == fieldMail && c.proxyIsMail {
+			names = append(names, cmp.Or(other[f.name], f.name))
+		}
+	}
+	return names
+}
+
+// keepOthers copies the fields for which the file has no column from old to p. The three parts of the name count as one
+// field, or an old display name would hide a new family name.
+func (c *columns) keepOthers(p, old *directory.Person) {
+	hasName := slices.ContainsFunc(nameFields, c.has)
+	for _, f := range fields {
+		switch {
+		case f.text == nil || c.has(f.name):
+		case hasName && slices.Contains(nameFields, f.name):
+		case f.name == fieldPhone && c.has(fieldMobile):
+		case f.name == fieldMail && (c.proxyIsMail || c.loginIsMail && (old.Mail == "" || old.Mail == old.UserName)):
+		default:
+			*f.text(p) = *f.text(old)
+		}
+	}
+	if !c.has(fieldAddresses) {
+		p.Addresses = old.Addresses
+	}
+	if old.Source == directory.CSV && old.User == p.User {
+		p.Extra = cmp.Or(p.Extra, old.Extra)
+		if _, stable := presence.GUIDText(p.SourceID); !stable && (p.SourceID == "" || !c.has(fieldID) && p.ExternalID != "") {
+			p.SourceID = old.SourceID
+		}
+	}
+}
+
+func (m *Import) roster(id string) *roster {
+	r := m.members[id]
+	if r == nil {
+		r = &roster{Members: directory.Members{Group: id}}
+		m.members[id], m.order = r, append(m.order, id)
+	}
+	return r
+}
+
+// setGroups makes u a member of the named groups, and removes u from all other groups that were imported from a file.
+func (m *Import) setGroups(u presence.UserID, current, names []string) {
+	wanted := make(map[string]bool, len(names))
+	for _, name := range names {
+		id, known := m.ids[name]
+		if !known {
+			id = m.file.groupID(name)
+			m.ids[name] = id
+		}
+		if r := m.roster(id); !wanted[id] {
+			wanted[id], r.name, r.Add = true, cmp.Or(r.name, name), append(r.Add, u)
+		}
+	}
+	for _, id := range current {
+		if !wanted[id] {
+			r := m.roster(id)
+			r.Remove = append(r.Remove, u)
+		}
+	}
+}
+
+// addGroups adds the groups and their members to the change. A group that was imported from a file is deleted when its
+// last member leaves.
+func (m *Import) addGroups() error {
+	emptied, members := 0, 0 // not counting the groups of people whose removal the operator has allowed
+	for _, id := range m.order {
+		r := m.members[id]
+		if r.name != "" {
+			m.Change.Groups = append(m.Change.Groups, directory.Group{ID: id, Name: r.name, Source: directory.CSV})
+			m.Change.Members = append(m.Change.Members, r.Members)
+			continue
+		}
+		if !m.isFromFile(id) {
+			continue
+		}
+		all, err := m.before.People(directory.Query{Group: id, Inactive: true, Limit: 1, Count: true})
+		switch {
+		case err != nil:
+			return err
+		case all.Total == len(r.Remove)+r.gone:
+			m.Change.DeleteGroups = append(m.Change.DeleteGroups, id)
+			emptied, members = emptied+min(len(r.Remove), 1), members+len(r.Remove)
+		default:
+			m.Change.Members = append(m.Change.Members, r.Members)
+		}
+	}
+	all, err := m.before.Groups(directory.GroupQuery{Source: directory.CSV, Limit: 1, Count: true})
+	if intake.MostTeams(emptied, all.Total, members) {
+		m.Losses = append(m.Losses, fmt.Sprintf("%d of %d teams", emptied, all.Total))
+	}
+	return err
+}
+
+func (m *Import) isFromFile(group string) bool {
+	g, _ := m.before.Group(group)
+	return g.Source == directory.CSV
+}
+
+// Locate rewrites an error of the directory about Change, so that it names the row and column of the file.
+func (m *Import) Locate(err error) error {
+	var refused *directory.Error
+	if !errors.As(err, &refused) || refused.List != "people" {
+		return err
+	}
+	if refused.Field == "sourceId" {
+		refused.Field = fieldUserName
+		if _, ok := presence.GUIDText(m.Change.People[refused.Row].SourceID); ok {
+			refused.Field = fieldID
+		}
+	}
+	return m.file.columns.locate(m.numbers[refused.Row], refused)
+}

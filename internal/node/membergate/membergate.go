@@ -1,0 +1,224 @@
+// Package membergate decides which of the members that gossip reports may take part in the cluster.
+//
+// It owns the list of admitted members and passes it on from one goroutine, so lists arrive in order. It never opens a
+// connection and never assigns a shard.
+package membergate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"rollcall/cluster/peers"
+	"rollcall/cluster/topology"
+	"rollcall/panics"
+)
+
+// Gate decides which members take part in the cluster. The gossip key alone is enough to appear as a member, so a
+// member is admitted only after its data port was reached once, which requires a valid certificate.
+//
+// A joining node waits briefly for all members, so that it does not act as if it were alone. It waits indefinitely
+// while a member runs a release that is too old for it.
+type Gate struct {
+	panics *panics.Log
+
+	log  *slog.Logger
+	self string
+	now  func() time.Time
+	kick chan struct{}
+	stop context.CancelFunc
+	wg   sync.WaitGroup
+	once sync.Once
+
+	mu       sync.Mutex
+	list     []topology.Member // the members that gossip reports, except those whose release is too old
+	older    topology.Member   // one member whose release is too old, if there is any
+	since    time.Time         // when gossip first reported members
+	admitted bool              // this node has joined: admit has succeeded at least once
+	warned   string            // name of the too-old member that was logged last
+
+	unreached map[string]time.Time // by member name, when to warn that it is unreachable; zero after the warning
+}
+
+// meetTime is how long a joining node waits for all members before it proceeds with the members that it has reached.
+const meetTime = 3 * time.Second
+
+// reachTime is how long the first connection to a member may take before a warning is logged.
+const reachTime = 10 * time.Second
+
+var (
+	errMeeting = errors.New("the node is still connecting to the other members of its cluster")
+	errUnmet   = errors.New("no other member of the cluster was reached on its data port: see the log for the reason")
+)
+
+// New returns a Gate for the member with the id self.
+func New(p *panics.Log, log *slog.Logger, self string, now func() time.Time) *Gate {
+	return &Gate{panics: p, log: log, self: self, now: now, kick: make(chan struct{}, 1)}
+}
+
+// Hooks connect a Gate to the other parts of the node.
+type Hooks struct {
+	Connect    func([]topology.Member) // opens connections to the members that gossip reports
+	Reached    func(id string) bool    // reports whether a connection to the member has ever succeeded
+	ClockKnown func(id string) bool    // reports whether the member has sent its time
+	ClockRight func() bool             // reports whether this node's clock agrees with the others
+	Admit      func([]topology.Member) // receives the members that take part
+}
+
+// Start begins to admit members.
+func (g *Gate) Start(c Hooks) {
+	ctx, stop := context.WithCancel(context.Background())
+	g.stop = stop
+	g.wg.Go(func() { g.run(ctx, c) })
+}
+
+// Close stops the Gate and waits for its goroutine.
+func (g *Gate) Close() {
+	g.once.Do(func() {
+		if g.stop != nil {
+			g.stop()
+		}
+		g.wg.Wait()
+	})
+}
+
+// Changed replaces the list of members that gossip reports.
+func (g *Gate) Changed(list []topology.Member) {
+	g.mu.Lock()
+	g.list, g.older = g.understood(list)
+	if g.since.IsZero() {
+		g.since = g.now()
+	}
+	g.mu.Unlock()
+	g.Wake()
+}
+
+// Wake makes the Gate evaluate the members again, for example after one of them was reached.
+func (g *Gate) Wake() {
+	select {
+	case g.kick <- struct{}{}:
+	default: // an evaluation is already pending
+	}
+}
+
+// run evaluates the members until ctx is done. It is the only goroutine that calls Connect and Admit.
+func (g *Gate) run(ctx context.Context, c Hooks) {
+	defer g.panics.All("the list of members")
+	var known []topology.Member
+	tick := time.NewTicker(meetTime / 10)
+	defer tick.Stop()
+	for {
+		select {
+		case <-g.kick:
+		case <-tick.C:
+			g.warn(c.Reached)
+			if g.Ready() == nil {
+				continue
+			}
+		case <-ctx.Done():
+			return
+		}
+		g.mu.Lock()
+		list := g.list
+		g.mu.Unlock()
+		if len(list) == 0 {
+			continue
+		}
+		if !slices.Equal(list, known) {
+			c.Connect(list)
+			known = list
+		}
+		if admitted, ok := g.admit(list, &c); ok {
+			c.Admit(admitted)
+		}
+	}
+}
+
+// admit returns the members that take part. The second result is false while a joining node should keep waiting.
+func (g *Gate) admit(list []topology.Member, c *Hooks) ([]topology.Member, bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	admitted := slices.DeleteFunc(slices.Clone(list), func(m topology.Member) bool {
+		return m.ID != g.self && !c.Reached(m.ID)
+	})
+	if !g.admitted && (g.older.ID != "" || g.mustWait(len(list), admitted, c) || !c.ClockRight()) {
+		return nil, false
+	}
+	g.admitted = true
+	return admitted, true
+}
+
+// mustWait reports whether a joining node should wait, because it has reached no other member yet or still lacks the
+// time of some.
+func (g *Gate) mustWait(all int, admitted []topology.Member, c *Hooks) bool {
+	timed := 1 // members whose time is known, starting with this node
+	for _, m := range admitted {
+		if m.ID != g.self && c.ClockKnown(m.ID) {
+			timed++
+		}
+	}
+	return len(admitted) < all && len(admitted) == 1 || timed < all && g.now().Sub(g.since) < meetTime
+}
+
+// warn logs one warning for each member that has not been reached within reachTime.
+func (g *Gate) warn(reached func(string) bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	before := g.unreached
+	g.unreached = map[string]time.Time{}
+	for _, m := range g.list {
+		if m.ID == g.self || reached(m.ID) {
+			continue
+		}
+		due, known := before[m.Name()]
+		if !known {
+			due = g.now().Add(reachTime)
+		} else if !due.IsZero() && !g.now().Before(due) {
+			due = time.Time{}
+			g.log.Warn("a member is not admitted, because its data port cannot be reached", "id", m.ID, "addr", m.Addr)
+		}
+		g.unreached[m.Name()] = due
+	}
+}
+
+// Ready returns nil once the node takes part in the cluster, and otherwise the reason why it is waiting.
+func (g *Gate) Ready() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case g.admitted:
+		return nil
+	case g.older.ID != "":
+		return notUnderstood(g.older)
+	case g.since.IsZero() || g.now().Sub(g.since) < meetTime:
+		return errMeeting
+	}
+	return errUnmet
+}
+
+// understood returns the members whose protocol version this node supports, and one member whose version it does not
+// support, if there is any. g.mu must be held.
+func (g *Gate) understood(all []topology.Member) (list []topology.Member, tooOld topology.Member) {
+	for _, m := range all {
+		if m.ID == g.self || m.Protocol >= peers.Oldest {
+			list = append(list, m)
+			continue
+		}
+		tooOld = m
+	}
+	if tooOld.ID != "" && g.warned != tooOld.Name() {
+		g.warned = tooOld.Name()
+		g.log.Error("a member of an older release and this node cannot work together", "id", tooOld.ID, "addr", tooOld.Addr, "reason", notUnderstood(tooOld))
+	}
+	return list, tooOld
+}
+
+// notUnderstood returns the error that explains why this node cannot work with m.
+func notUnderstood(m topology.Member) error {
+	return fmt.Errorf("member %s speaks version %d of the protocol between nodes, and this node %d and later: "+
+		"run a release between the two on all nodes first, or stop all of the older one", m.ID, m.Protocol, peers.Oldest)
+}

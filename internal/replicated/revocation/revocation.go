@@ -1,0 +1,298 @@
+// Package revocation holds a node's copy of all token revocations, as rows of the replicated table. It never closes a
+// connection.
+package revocation
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"rollcall/cluster"
+	"rollcall/internal/base/parse"
+	"rollcall/internal/replicated"
+	"rollcall/internal/replicated/signouts"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+)
+
+// Max is the largest number of revocations in a cluster, not counting lifted ones.
+const Max = 10_000
+
+// Prefix begins the key of a revocation's row, which messages.Revocation.Key completes.
+const Prefix = 'R'
+
+// Revocations is this node's copy of all token revocations. Its methods are safe for concurrent use.
+type Revocations struct {
+	rows    *replicated.Section
+	now     func() time.Time
+	changed chan struct{}
+	// byAddress indexes the revocations of e-mail addresses that contain capital letters. The key is
+	// the user whose name is the address in lower case.
+	byAddress atomic.Pointer[map[presence.UserID][]*messages.Revocation]
+
+	// Only the section's changes use these, which do not overlap.
+	unlifted    map[string]*messages.Revocation // by Key, as they were before the current change
+	endSessions func(...signouts.Lockout)       // may be nil
+}
+
+// Load adds the stored revocations to the table. If disk is nil, they are kept only in memory.
+func Load(table *replicated.Table, disk *persistence.Store, now func() time.Time) (v *Revocations, err error) {
+	v = &Revocations{now: now, changed: make(chan struct{}, 1)}
+	v.rows, err = table.Add(replicated.Kind{
+		Prefix: Prefix, Protocol: cluster.SurveyProtocol, Decode: decode, Resolve: resolve, Storage: storage(disk),
+		Expires: func(item *replicated.Item) time.Time { return Of(item).SpentAt() },
+		Changed: func(_ *replicated.Section, items []*replicated.Item) {
+			if v.endSessions != nil {
+				v.endSessions(v.lockouts(items)...)
+			}
+			v.index()
+			v.signal()
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	v.index()
+	v.signal()
+	return v, nil
+}
+
+// EndSessionsWith makes every later change call end for the page's sessions that it ends. That must outlast a revocation,
+// which may be lifted or spent while a session is unused. Call it before the node has other members.
+func (v *Revocations) EndSessionsWith(end func(...signouts.Lockout)) { v.endSessions = end }
+
+// lockouts returns what changed revocations have ended, and what those that they replace have ended meanwhile.
+func (v *Revocations) lockouts(changed []*replicated.Item) (list []signouts.Lockout) {
+	for _, item := range changed {
+		r := Of(item)
+		if old := v.unlifted[r.Key()]; old != nil && old.InForce(r.Made()) {
+			list = appendLockouts(list, old, r.Made())
+		}
+		if r.InForce(v.now()) {
+			list = appendLockouts(list, r, time.UnixMilli(max(r.From, r.Made().UnixMilli())))
+		}
+	}
+	return list
+}
+
+// appendLockouts appends the lockouts of a revocation that was in force at the given time.
+func appendLockouts(list []signouts.Lockout, r *messages.Revocation, at time.Time) []signouts.Lockout {
+	tenant := presence.TenantID(r.Tenant)
+	l := signouts.Lockout{Subject: presence.UserID{Tenant: tenant, MRI: r.Mri}, Until: at, Made: at}
+	if r.Application != "" {
+		l.Subject = signouts.Application(tenant, r.Application)
+	}
+	if r.IssuedBefore != 0 {
+		l.Until = time.UnixMilli(r.IssuedBefore - 1)
+	}
+	if lower, ok := parse.LowerCaseAddress(tenant, r.Name); ok {
+		list = append(list, signouts.Lockout{Subject: lower, Until: l.Until, Made: at})
+	}
+	return append(list, l)
+}
+
+func storage(disk *persistence.Store) *replicated.Storage {
+	if disk == nil {
+		return replicated.Volatile
+	}
+	return &replicated.Storage{
+		Load: func() (rows []*messages.Row, err error) {
+			stored, err := disk.Revocations()
+			for _, r := range stored {
+				rows = append(rows, Row(r))
+			}
+			return rows, err
+		},
+		Commit: func(item *replicated.Item, done func(error)) { disk.CommitRevocation(Of(item), done) },
+	}
+}
+
+func keyOf(r *messages.Revocation) []byte { return append([]byte{Prefix}, r.Key()...) }
+
+// Row returns the row that holds a revocation.
+func Row(r *messages.Revocation) *messages.Row {
+	value := r.Encode()
+	return &messages.Row{Key: keyOf(r), Version: r.Version, Origin: replicated.Hash(value), Value: value}
+}
+
+func decode(row *messages.Row) (any, error) {
+	r := &messages.Revocation{}
+	if err := r.UnmarshalVT(row.Value); err != nil {
+		return nil, err
+	}
+	return r, r.Check()
+}
+
+// resolve keeps a revocation from being weakened by one whose writer did not know of it. It decides between revocations
+// of one version as messages.Revocation.Replaces does, which the disk and earlier releases follow.
+func resolve(b *replicated.Batch) {
+	for loser := range b.Losers() {
+		current := b.Row(loser.Key)
+		var r, old messages.Revocation
+		_, _ = r.UnmarshalVT(current.Value), old.UnmarshalVT(loser.Value) // decode has accepted both
+		switch {
+		case r.AddsTo != 0 && old.Version > r.AddsTo && !old.Lifted && Weakens(&r, &old, r.Made()):
+			b.Merge(Row(strengthen(&r, &old)))
+		case loser.Version == current.Version && bytes.Compare(loser.Value, current.Value) > 0:
+			b.Merge(replicated.Successor(current, loser.Value))
+		}
+	}
+}
+
+// strengthen changes r into its successor, which also refuses all tokens that old refuses.
+func strengthen(r, old *messages.Revocation) *messages.Revocation {
+	r.Version, r.From, r.Name, r.Reason = r.Version+1, min(r.From, old.From), cmp.Or(r.Name, old.Name), cmp.Or(old.Reason, r.Reason)
+	if r.IssuedBefore != 0 && (old.IssuedBefore == 0 || old.IssuedBefore > r.IssuedBefore) {
+		r.IssuedBefore = old.IssuedBefore
+	}
+	return r
+}
+
+// Weakens reports whether r would accept a token that old refuses, now or later.
+func Weakens(r, old *messages.Revocation, now time.Time) bool {
+	later := r.From > max(old.From, now.UnixMilli())
+	fewer := r.IssuedBefore != 0 && (old.IssuedBefore == 0 || r.IssuedBefore < old.IssuedBefore)
+	return later || fewer
+}
+
+// Of returns the revocation in a row, which may be nil.
+func Of(item *replicated.Item) *messages.Revocation {
+	if item == nil {
+		return nil
+	}
+	return item.Decoded.(*messages.Revocation)
+}
+
+func (v *Revocations) index() {
+	index := map[presence.UserID][]*messages.Revocation{}
+	v.unlifted = map[string]*messages.Revocation{}
+	for item := range v.rows.Scan(nil) {
+		if !Of(item).Lifted {
+			v.unlifted[Of(item).Key()] = Of(item)
+		}
+		if u, ok := parse.LowerCaseAddress(presence.TenantID(Of(item).Tenant), Of(item).Name); ok {
+			index[u] = append(index[u], Of(item))
+		}
+	}
+	v.byAddress.Store(&index)
+}
+
+func (v *Revocations) signal() {
+	select {
+	case v.changed <- struct{}{}:
+	default: // a signal is already pending
+	}
+}
+
+// Sum returns a checksum that is equal on nodes with the same revocations, in all releases. It is 0 if there are none.
+func (v *Revocations) Sum() (sum uint64) {
+	for item := range v.rows.Scan(nil) {
+		sum += replicated.Hash(item.Value)
+	}
+	return sum
+}
+
+// Changed returns a channel that receives a value after a revocation was added or lifted.
+// Signals for several changes may be combined into one.
+func (v *Revocations) Changed() <-chan struct{} { return v.changed }
+
+// OfToken returns the revocation that currently rejects a token, or nil. For an application's token, u.MRI is empty.
+func (v *Revocations) OfToken(u presence.UserID, application string, issued time.Time) *messages.Revocation {
+	return v.find(u, application, func(r *messages.Revocation) bool { return issued.UnixMilli() < r.IssuedBefore })
+}
+
+// EndsSubscription reports whether a revoked token may have created or renewed a subscription at the given time.
+func (v *Revocations) EndsSubscription(u presence.UserID, application string, at time.Time) bool {
+	return v.find(u, application, func(r *messages.Revocation) bool { return at.UnixMilli() <= max(r.From, r.Made().UnixMilli()) }) != nil
+}
+
+// find returns a revocation in force for the user or the application, or nil. A revocation that is
+// limited to tokens issued before some time counts only if covers returns true for it.
+func (v *Revocations) find(u presence.UserID, application string, covers func(*messages.Revocation) bool) *messages.Revocation {
+	if v.rows.Len() == 0 {
+		return nil
+	}
+	exact := []*messages.Revocation{
+		Of(v.rows.Get(keyOf(&messages.Revocation{Tenant: u.Tenant[:], Mri: u.MRI}))),
+		Of(v.rows.Get(keyOf(&messages.Revocation{Tenant: u.Tenant[:], Application: strings.ToLower(application)}))),
+	}
+	for _, r := range append(exact, (*v.byAddress.Load())[u]...) {
+		if r != nil && r.InForce(v.now()) && (r.IssuedBefore == 0 || covers(r)) {
+			return r
+		}
+	}
+	return nil
+}
+
+// List returns the revocations that are not lifted, in no particular order. The caller must not modify them.
+func (v *Revocations) List() (list []*messages.Revocation) {
+	for item := range v.rows.Scan(nil) {
+		if !Of(item).Lifted {
+			list = append(list, Of(item))
+		}
+	}
+	return list
+}
+
+// Write validates a new revocation, or the lifting of one, sets its version and writes it. It waits as
+// replicated.Section.Write does. Without replace, it weakens no revocation that another node has written meanwhile.
+func (v *Revocations) Write(ctx context.Context, r *messages.Revocation, replace bool) error {
+	return v.rows.Write(ctx, func(tx *replicated.Tx) error {
+		err := v.stamp(tx, r)
+		if old := Of(v.rows.Get(keyOf(r))); !replace && !r.Lifted {
+			r.AddsTo = cmp.Or(old.GetAddsTo(), old.GetVersion(), 1)
+		}
+		tx.Restricts = !r.Lifted
+		tx.Merge(Row(r))
+		return err
+	})
+}
+
+func (v *Revocations) stamp(tx *replicated.Tx, r *messages.Revocation) error {
+	r.Application = strings.ToLower(r.Application)
+	if err := r.Check(); err != nil {
+		return err
+	}
+	switch old := Of(v.rows.Get(keyOf(r))); {
+	case r.Lifted && old == nil:
+		return messages.ErrBadRequest.With("this node knows no such revocation")
+	case !r.Lifted && (old == nil || old.Lifted) && v.rows.Len() >= Max && len(v.List()) >= Max:
+		return messages.ErrBadRequest.With(fmt.Sprintf("there are %d revocations already: lift one first", Max))
+	}
+	tx.After(keyOf(r))
+	version, err := tx.Stamp()
+	if err == nil {
+		r.Version = uint64(version)
+	}
+	return err
+}
+
+// Stamp validates a new revocation, or the lifting of one, and sets its version.
+func (v *Revocations) Stamp(r *messages.Revocation) error {
+	return v.StampContext(context.Background(), r)
+}
+
+// StampContext is like Stamp, but derives the version from the time of the request in ctx.
+func (v *Revocations) StampContext(ctx context.Context, r *messages.Revocation) error {
+	return v.rows.Write(ctx, func(tx *replicated.Tx) error { return v.stamp(tx, r) })
+}
+
+// Put brings a revocation that has its version into force on this node, and waits until it is stored. If the disk
+// refuses it, Put returns an error, but the revocation stays in force and is stored later.
+func (v *Revocations) Put(ctx context.Context, r *messages.Revocation) error {
+	if err := r.Check(); err != nil {
+		return err
+	}
+	if err := v.rows.Merge(ctx, Row(r)); err != nil {
+		return err
+	}
+	if err := v.rows.Flush(ctx); err != nil {
+		return fmt.Errorf("in force there, but not stored yet: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+// Package signouts remembers which sessions of the page have ended, as rows of the replicated table. It never looks at a
+// cookie or a token.
+//
+// A subject is a user or an application, and has one row, under a hash of its id. Writes only add to a row, so their order
+// does not matter, and concurrent ones all count. A row expires when no cookie that it concerns can be opened any more.
+package signouts
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"time"
+
+	"rollcall/internal/replicated"
+	"rollcall/internal/replicated/cookiekeys"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+const (
+	// Prefix begins the key of a row, which the hash of its subject completes.
+	Prefix = 'o'
+	// Max is the number of one user's sign-outs that are remembered one by one. A further one ends all of that user's
+	// sessions, which takes no room.
+	Max = 200
+)
+
+// SignOuts is this node's copy of the rows. Its methods are safe for concurrent use.
+type SignOuts struct {
+	table *replicated.Table
+	rows  *replicated.Section
+	now   func() time.Time
+}
+
+// Load adds the stored rows to the table, which must have the cookies' keys.
+func Load(table *replicated.Table, now func() time.Time) (s *SignOuts, err error) {
+	s = &SignOuts{table: table, now: now}
+	s.rows, err = table.Add(replicated.Kind{Prefix: Prefix, Protocol: replicated.Protocol, Decode: check, Expires: expires, Resolve: resolve})
+	return s, err
+}
+
+// IsRow reports whether a stored row belongs to this package.
+func IsRow(row *messages.Row) bool { return len(row.Key) > 0 && row.Key[0] == Prefix }
+
+// Application returns the subject that stands for all sessions with an application's tokens. id is in lower case.
+func Application(t presence.TenantID, id string) presence.UserID {
+	return presence.UserID{Tenant: t, MRI: "28:" + id}
+}
+
+func keyOf(subject string) []byte {
+	sum := sha256.Sum256([]byte(subject))
+	return append([]byte{Prefix}, sum[:16]...)
+}
+
+func hashOf(session *messages.PageSession) uint64 {
+	sum := sha256.Sum256([]byte(session.Id))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// Began returns the Unix millisecond at which a session began.
+func Began(session *messages.PageSession) int64 {
+	if session.BeganMs != 0 {
+		return session.BeganMs
+	}
+	return session.SignedInMs
+}
+
+func (s *SignOuts) record(subject string) record {
+	if item := s.rows.Get(keyOf(subject)); item != nil {
+		return union(item.Value)
+	}
+	return record{}
+}
+
+// Until returns the Unix millisecond up to which all sessions of a subject that began have ended, or 0.
+func (s *SignOuts) Until(subject presence.UserID) int64 { return s.record(subject.String()).until }
+
+// Has reports whether a session is remembered as signed out. One that Until covers need not be.
+func (s *SignOuts) Has(session *messages.PageSession) bool {
+	_, found := s.record(session.User).sessions[hashOf(session)]
+	return found
+}
+
+// Add ends a session. It waits as replicated.Section.Write does. After an error the end is in force on this node all the
+// same, and spreads later.
+func (s *SignOuts) Add(ctx context.Context, session *messages.PageSession) error {
+	old, began := s.record(session.User), Began(session)
+	if s.Has(session) || old.until != 0 && began <= old.until {
+		return nil
+	}
+	now := max(s.now().UnixMilli(), began)
+	added := record{latest: dayOf(now), sessions: map[uint64]day{hashOf(session): dayOf(now)}}
+	if len(old.sessions) >= Max {
+		added.until, added.sessions = now, nil
+	}
+	row := added.row(keyOf(session.User))
+	err := s.rows.Write(ctx, func(tx *replicated.Tx) error {
+		tx.Restricts = true
+		tx.Merge(row)
+		return nil
+	})
+	if !replicated.InForce(err) {
+		_ = s.rows.Merge(context.Background(), row) // it fails only for an invalid row
+	}
+	return err
+}
+
+// Lockout ends all sessions of a subject that began up to some time.
+type Lockout struct {
+	Subject presence.UserID
+	Until   time.Time
+	Made    time.Time // until then the sessions may have got new cookies
+}
+
+// Note puts lockouts in force on this node, and does not wait for its disk. Every node derives them from other rows, so
+// their times must come from those rows and not from its clock. Nothing is stored unless somebody has signed in to the page.
+func (s *SignOuts) Note(lockouts ...Lockout) {
+	if s.table.Section(string(rune(cookiekeys.Prefix))).Len() == 0 {
+		return
+	}
+	var rows []*messages.Row
+	for _, l := range lockouts {
+		row := record{until: l.Until.UnixMilli(), latest: dayOf(l.Made.UnixMilli())}.row(keyOf(l.Subject.String()))
+		if !s.rows.Expired(&replicated.Item{Row: row}) {
+			rows = append(rows, row)
+		}
+	}
+	_ = s.rows.Merge(context.Background(), rows...) // it fails only for an invalid row
+}
