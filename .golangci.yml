@@ -38,10 +38,10 @@ linters:
           deny: *project
           allow: [rollcall/limit, rollcall/shard, rollcall/saved]
         values:
-          files: ["${base-path}/{messages,wheel,tracing,panics}/**", "${base-path}/internal/{backlog,ending,inbound,order,parse,pause,rawsocket,recent,spelling}/**", "!$test"]
+          files: ["${base-path}/{messages,wheel,tracing,panics,internal/base}/**", "!$test"]
           list-mode: lax
           deny: *project
-          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/internal/base/pause]
+          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/internal/base]
         client:
           files: ["${base-path}/client/**", "!$test"]
           list-mode: lax
@@ -51,29 +51,24 @@ linters:
           files: ["${base-path}/cluster/**", "!$test"]
           list-mode: lax
           deny: *project
-          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter,
-            rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/actors/internal/backlog,
-            rollcall/internal/base/inbound, rollcall/internal/base/order, rollcall/internal/base/parse, rollcall/internal/base/pause,
-            rollcall/internal/base/rawsocket, rollcall/internal/base/parse, rollcall/cluster]
+          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter, rollcall/messages,
+            rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/internal/base, rollcall/cluster]
         store:
-          files: ["${base-path}/persistence/**", "!$test"]
+          files: ["${base-path}/persistence/**", "!${base-path}/persistence/internal/storekit/**", "!$test"]
           list-mode: lax
           deny: *project
-          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter,
-            rollcall/messages, rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/actors/internal/backlog,
-            rollcall/internal/base/inbound, rollcall/internal/base/order, rollcall/internal/base/parse, rollcall/internal/base/pause,
-            rollcall/internal/base/rawsocket, rollcall/internal/base/recent, rollcall/internal/base/parse, rollcall/persistence]
+          allow: [rollcall/limit, rollcall/shard, rollcall/saved, rollcall/presence, rollcall/trouter, rollcall/messages,
+            rollcall/wheel, rollcall/tracing, rollcall/panics, rollcall/internal/base, rollcall/persistence]
         # Connectors and the agent reach a node only through the public API and the Go SDK.
         connectors:
           files: ["${base-path}/internal/{connectors,agent}/**", "!${base-path}/internal/connectors/sip/siptest/**", "!${base-path}/internal/agent/desktoptest/**", "!${base-path}/internal/connectors/calendars/calendartest/**", "!$test"]
           list-mode: lax
           deny: *project
           allow: [rollcall/client, rollcall/limit, rollcall/saved, rollcall/presence, rollcall/messages, rollcall/panics,
-            rollcall/internal/base/outbound, rollcall/internal/base/parse, rollcall/internal/base/pause, rollcall/internal/base/refreshtoken,
-            rollcall/internal/base/parse, rollcall/internal/connectors, rollcall/internal/agent]
+            rollcall/internal/base, rollcall/internal/connectors, rollcall/internal/agent]
         # From here on each rule lists the layers above it.
         replication:
-          files: ["${base-path}/replication/**", "${base-path}/internal/{apikey,connectorstore,cookiekeys,directory,directories,replicated,policy,revocation,signouts,histories}/**", "!$test"]
+          files: ["${base-path}/replication/**", "${base-path}/internal/{replicated,clusterdata,directory}/**", "!${base-path}/internal/directory/{democompany,source/scim,source/claimsync}/**", "!$test"]
           deny:
             - {pkg: rollcall/actors, desc: imports only point down}
             - {pkg: rollcall/changefeed, desc: imports only point down}
@@ -144,7 +139,7 @@ linters:
           files: [$all, "!${base-path}/{actors,cluster,cmd}/**", "!$test"]
           deny: [{pkg: github.com/asynkron/protoactor-go}]
         http:
-          files: [$all, "!${base-path}/{gateway,internal/admin,internal/agent,internal/connectors,internal/directory/democompany,internal/node,internal/base/outbound,internal/directory/source/scim,internal/signin,internal/testkit,internal/warnings,client,web,load,cmd,test}/**", "!$test"]
+          files: [$all, "!${base-path}/{gateway,internal/admin,internal/agent,internal/base/outbound,internal/connectors,internal/directory/democompany,internal/directory/source/scim,internal/node,internal/signin,internal/testkit,internal/warnings,client,web,load,cmd,test}/**", "!$test"]
           deny: [{pkg: net/http}]
         command-line:
           files: [$all, "!${base-path}/{cmd,load/view,internal/testkit}/**", "!$test"]
@@ -219,12 +214,12 @@ linters:
       - path: _test\.go$
         text: a pure package
         linters: [forbidigo]
-      - path: _test\.go$
+      - path: _test\.go$|/(actortest|storekit)/
         linters: [funlen]
       - path: (^cmd/|apicheck/|licenses/|typecheck/)
         text: only the programs under cmd print
         linters: [forbidigo]
-      - path: _test\.go$
+      - path: _test\.go$|/actortest/
         text: only the programs under cmd print|wait for a condition
         linters: [forbidigo]
       # Answers read from a raw connection: closing the connection is all there is.

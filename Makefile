@@ -47,7 +47,7 @@ cluster-test: ## the part of make long with real nodes that are killed, wiped, p
 	@ONLY=^scenario/ tools/tier long
 
 .PHONY: trial
-trial: ## the steps of docs/operations.md with the deb, in a container with systemd; needs root
+trial: ## the steps of docs/install.md with the deb, in a container with systemd; needs root
 	@tools/trial
 
 # Committed files that are made from others.

@@ -1,4 +1,4 @@
-package actors
+package actors_test
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors"
+	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/admission"
 	"rollcall/actors/internal/user"
 	"rollcall/internal/testkit"
@@ -19,17 +21,17 @@ func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
 	testkit.Slow(t)
 	testkit.NoRace(t)
 	afterReturn := func(behind bool) (adopts, pulls int64) {
-		inNetwork(t, func(t *testing.T, n *network) {
-			nodes := n.measuring()
-			n.kill("n3")
-			n.members("n1", "n2")
-			n.settle()
+		InNetwork(t, func(t *testing.T, n *Network) {
+			nodes := n.Measuring()
+			n.KillNode("n3")
+			n.Members("n1", "n2")
+			n.Settle()
 			for i := range 1200 {
-				nodes[0].publish(userAt(home, fmt.Sprint("user", i)), nodes[0].away())
+				nodes[0].MustPublish(UserAt(Home, fmt.Sprint("user", i)), nodes[0].Away())
 			}
-			n.restart("n3", 0).self.Protocol = ForwardProtocol
+			n.Restart("n3", 0).Self.Protocol = actors.ForwardProtocol
 			var adopted, pulled atomic.Int64
-			n.losing(func(_, _ string, e *messages.Envelope) bool {
+			n.Losing(func(_, _ string, e *messages.Envelope) bool {
 				for _, r := range e.Routed {
 					switch r.Type {
 					case "rollcall.v1.Barrier":
@@ -42,34 +44,22 @@ func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
 				}
 				return false
 			})
-			n.members("n1", "n2", "n3")
-			wait(3 * time.Second)
+			n.Members("n1", "n2", "n3")
+			Wait(3 * time.Second)
 			adopts, pulls = adopted.Load(), pulled.Load()
-			n.settle()
+			n.Settle()
 		})
 		return adopts, pulls
 	}
+	const least = 20 // the minimum rate of both, per second
 	idleAdopts, idlePulls := afterReturn(false)
 	adopts, pulls := afterReturn(true)
-	if adopts < minHandoffRate || adopts > idleAdopts*2/3 {
+	if adopts < least || adopts > idleAdopts*2/3 {
 		t.Errorf("%d users moved in an idle cluster, and %d in one that is behind", idleAdopts, adopts)
 	}
-	if pulls < minPullRate || pulls > idlePulls/2 {
+	if pulls < least || pulls > idlePulls/2 {
 		t.Errorf("%d pages were pulled in an idle cluster, and %d in one that is behind", idlePulls, pulls)
 	}
-}
-
-// queueLogins keeps more connections waiting at a gateway than it admits, until the returned function is called.
-func (p *peerNode) queueLogins() (stop func()) {
-	ctx, cancel := context.WithCancel(p.t.Context())
-	for range 3 * admission.MinLoginRate {
-		go func() {
-			for ctx.Err() == nil {
-				_, _ = p.AdmitLogin(ctx) // the connection never sends a hello
-			}
-		}()
-	}
-	return cancel
 }
 
 // A device whose gateway has died may be waiting for admission at another one. It stays online while logins are queued
@@ -78,27 +68,27 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 	testkit.Slow(t)
 	for name, queuedFor := range map[string]time.Duration{"the queue ends": 30 * time.Second, "it does not": time.Hour} {
 		t.Run(name, func(t *testing.T) {
-			inNetwork(t, func(t *testing.T, n *network) {
-				nodes := n.measuring()
-				u := n.ownedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n2"})
-				nodes[2].connect(u, "phone").publishSession(1, presence.Busy, presence.ActInACall)
-				d := nodes[1].connect(bob, "desk")
-				d.add(u)
-				wait(time.Second)
-				d.forget()
-				n.kill("n3")
-				n.members("n1", "n2")
+			InNetwork(t, func(t *testing.T, n *Network) {
+				nodes := n.Measuring()
+				u := n.OwnedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n2"})
+				nodes[2].Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
+				d := nodes[1].Connect(Bob, "desk")
+				d.Add(u)
+				Wait(time.Second)
+				d.Forget()
+				n.KillNode("n3")
+				n.Members("n1", "n2")
 				for range admission.MaxListRequestsWaiting {
-					nodes[0].admission.Lists.Enter(func() {}) // never answered, as if the disk hung
+					AdmissionOf(nodes[0].System).Lists.Enter(func() {}) // never answered, as if the disk hung
 				}
-				stop := nodes[0].queueLogins()
+				stop := nodes[0].QueueLogins()
 				defer stop()
 				defer time.AfterFunc(queuedFor, stop).Stop()
-				kept := min(queuedFor, presence.DefaultPolicy(home).Grace+user.MaxLoginWait)
-				wait(kept - time.Second)
-				d.neverSaw(presence.Offline)
-				wait(user.LoginQueueMemory + 2*user.LoginWaitStep)
-				d.wants(u, presence.Offline, presence.ActOffline)
+				kept := min(queuedFor, presence.DefaultPolicy(Home).Grace+user.MaxLoginWait)
+				Wait(kept - time.Second)
+				d.NeverSaw(presence.Offline)
+				Wait(user.LoginQueueMemory + 2*user.LoginWaitStep)
+				d.Wants(u, presence.Offline, presence.ActOffline)
 			})
 		})
 	}
@@ -106,7 +96,7 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 
 // Connections that have sent no hello delay other logins for only a second.
 func TestConnectionsWithoutHelloDelayLoginsOnlyBriefly(t *testing.T) {
-	virtually(t, func(t *testing.T, w *world, _ *memoryStore) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
 		admitIn := func(d time.Duration) (admitted int) {
 			ctx, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()

@@ -1,10 +1,11 @@
-package actors
+package actors_test
 
 import (
 	"fmt"
 	"testing"
 	"time"
 
+	. "rollcall/actors/internal/actortest"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -29,46 +30,18 @@ func keeping(u presence.UserID, n int, application string, now time.Time) persis
 	return c
 }
 
-func (w *world) absorb(c persistence.Commit) {
-	w.t.Helper()
-	done := make(chan error, 1)
-	w.store.Merge([]persistence.Commit{c}, nil, func(_ []bool, err error) { done <- err })
-	if err := <-done; err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-// stored returns the numbers of live elements and of all elements on disk for a user.
-func (w *world) stored(u presence.UserID) (live, all int) {
-	w.t.Helper()
-	done := make(chan persistence.Loaded, 1)
-	w.store.Load(u, func(l persistence.Loaded, err error) {
-		if err != nil {
-			w.t.Error(err)
-		}
-		done <- l
-	})
-	l := <-done
-	for _, e := range l.Record.Elements() {
-		if all++; e.Live(w.clock.now()) {
-			live++
-		}
-	}
-	return live, all
-}
-
 // A record with more sessions than today's limit loads, and shrinks with its next change.
 func TestRecordWithTooManySessionsShrinks(t *testing.T) {
-	w := start(t)
-	w.absorb(keeping(alice, 4000, "pbx", w.clock.now()))
-	if live, _ := w.stored(alice); live != 4000 {
+	w := Start(t)
+	w.Absorb(keeping(Alice, 4000, "pbx", w.Clock.Now()))
+	if live, _ := w.Stored(Alice); live != 4000 {
 		t.Fatalf("%d sessions were stored", live)
 	}
-	if s := w.publish(alice, w.available()); s.State.Availability != presence.Busy {
+	if s := w.MustPublish(Alice, w.Available()); s.State.Availability != presence.Busy {
 		t.Errorf("shown as %v", s.State)
 	}
 	testkit.Eventually(t, "a small record", func() bool {
-		live, all := w.stored(alice)
+		live, all := w.Stored(Alice)
 		return live == presence.MaxKept && all <= presence.MaxKept+presence.MaxEnded
 	})
 }
@@ -76,14 +49,14 @@ func TestRecordWithTooManySessionsShrinks(t *testing.T) {
 // Two owners that were separated each accepted the maximum number of application sessions. The merged record is within
 // the limit.
 func TestMergedSessionsStayWithinTheLimit(t *testing.T) {
-	w := start(t)
-	w.absorb(keeping(alice, presence.MaxKept, "pbx", w.clock.now()))
-	w.read(alice, alice)
-	other := keeping(alice, presence.MaxKept, "door", w.clock.now())
-	w.absorb(other)
-	w.owner.Merged(other)
+	w := Start(t)
+	w.Absorb(keeping(Alice, presence.MaxKept, "pbx", w.Clock.Now()))
+	w.MustRead(Alice, Alice)
+	other := keeping(Alice, presence.MaxKept, "door", w.Clock.Now())
+	w.Absorb(other)
+	OwnerOf(w.System).Merged(other)
 	testkit.Eventually(t, "as many sessions as there may be", func() bool {
-		live, _ := w.stored(alice)
+		live, _ := w.Stored(Alice)
 		return live == presence.MaxKept
 	})
 }
@@ -91,31 +64,31 @@ func TestMergedSessionsStayWithinTheLimit(t *testing.T) {
 // All replicas of an oversized record shrink to the same sessions, including a replica that was down meanwhile.
 func TestReplicasDropTheSameSurplusSessions(t *testing.T) {
 	testkit.Slow(t)
-	inNetwork(t, func(t *testing.T, n *network) {
-		n.min = 2
-		nodes := n.start(3)
-		u := n.userOn("n2", "pub")
+	InNetwork(t, func(t *testing.T, n *Network) {
+		n.Min = 2
+		nodes := n.Start(3)
+		u := n.UserOn("n2", "pub")
 		crowd := keeping(u, 1000, "pbx", time.Now())
 		for _, p := range nodes {
-			p.store.Merge([]persistence.Commit{crowd}, nil, func([]bool, error) {})
+			p.Store.Merge([]persistence.Commit{crowd}, nil, func([]bool, error) {})
 		}
-		n.losing(func(from, to string, _ *messages.Envelope) bool { return from == "n3" || to == "n3" })
-		nodes[0].publish(u, nodes[0].available())
-		wait(10 * time.Second)
-		n.losing(nil)
-		wait(5 * time.Minute)
-		root, _ := nodes[0].store.Root(u.Shard())
+		n.Losing(func(from, to string, _ *messages.Envelope) bool { return from == "n3" || to == "n3" })
+		nodes[0].MustPublish(u, nodes[0].Available())
+		Wait(10 * time.Second)
+		n.Losing(nil)
+		Wait(5 * time.Minute)
+		root, _ := nodes[0].Store.Root(u.Shard())
 		for _, p := range nodes {
 			live, all := 0, 0
-			p.store.Load(u, func(l persistence.Loaded, _ error) {
+			p.Store.Load(u, func(l persistence.Loaded, _ error) {
 				for _, e := range l.Record.Elements() {
 					if all++; e.Live(time.Now()) {
 						live++
 					}
 				}
 			})
-			if own, _ := p.store.Root(u.Shard()); own != root || live != presence.MaxKept || all > presence.MaxKept+presence.MaxEnded {
-				t.Errorf("%s has %d live sessions of %d elements, digest %x, want %x", p.id, live, all, own, root)
+			if own, _ := p.Store.Root(u.Shard()); own != root || live != presence.MaxKept || all > presence.MaxKept+presence.MaxEnded {
+				t.Errorf("%s has %d live sessions of %d elements, digest %x, want %x", p.ID, live, all, own, root)
 			}
 		}
 	})

@@ -1,9 +1,10 @@
-package actors
+package actors_test
 
 import (
 	"testing"
 	"time"
 
+	. "rollcall/actors/internal/actortest"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
 )
@@ -12,30 +13,30 @@ import (
 // its session from replication, and its gateway from the session's stamp.
 func TestSessionStartedDuringAHoldDownSurvives(t *testing.T) {
 	testkit.Slow(t)
-	inNetwork(t, func(t *testing.T, n *network) {
-		nodes := n.start(3)
-		u := n.userOn("n1", "still")
-		d := nodes[0].connect(bob, "desk")
-		d.add(u)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.UserOn("n1", "still")
+		d := nodes[0].Connect(Bob, "desk")
+		d.Add(u)
 		flap := func(times int) {
 			for range times {
 				for _, is := range []bool{true, false} {
 					for _, id := range []string{"n1", "n3"} {
-						n.nodes[id].Cluster().Suspect("n2", is)
+						n.Nodes[id].Cluster().Suspect("n2", is)
 						nodes[1].Cluster().Suspect(id, is)
 					}
-					wait(time.Second)
+					Wait(time.Second)
 				}
 			}
 		}
 		flap(4)
-		nodes[1].connect(u, "phone").publishSession(1, presence.Busy, presence.ActInACall)
+		nodes[1].Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
 		flap(1)
-		d.wants(u, presence.Busy, presence.ActInACall)
-		d.forget()
+		d.Wants(u, presence.Busy, presence.ActInACall)
+		d.Forget()
 		flap(50)
-		wait(2 * time.Minute)
-		d.neverSaw(presence.Offline)
+		Wait(2 * time.Minute)
+		d.NeverSaw(presence.Offline)
 	})
 }
 
@@ -43,28 +44,28 @@ func TestSessionStartedDuringAHoldDownSurvives(t *testing.T) {
 // owner gets no renewals, but still ends the session of a device that it knows to have left.
 func TestUnequalHoldDownsEndNoLiveSession(t *testing.T) {
 	testkit.Slow(t)
-	inNetwork(t, func(t *testing.T, n *network) {
-		nodes := n.start(3)
-		stays, leaves := n.userOn("n1", "stays"), n.userOn("n1", "leaves")
-		nodes[1].connect(stays, "phone").publishSession(1, presence.Busy, presence.ActInACall)
-		phone := nodes[1].connect(leaves, "phone")
-		phone.publishSession(1, presence.Busy, presence.ActInACall)
-		d := nodes[0].connect(bob, "desk")
-		d.add(stays)
-		wait(time.Second)
-		d.forget()
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		stays, leaves := n.UserOn("n1", "stays"), n.UserOn("n1", "leaves")
+		nodes[1].Connect(stays, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
+		phone := nodes[1].Connect(leaves, "phone")
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		d := nodes[0].Connect(Bob, "desk")
+		d.Add(stays)
+		Wait(time.Second)
+		d.Forget()
 		for range 3 {
 			nodes[0].Cluster().Suspect("n2", true)
 			nodes[0].Cluster().Suspect("n2", false)
 		}
-		phone.link.Closed()
-		wait(20 * time.Second)
-		if got := nodes[0].read(bob, leaves).State.Availability; got != presence.Offline {
+		phone.Link.Closed()
+		Wait(20 * time.Second)
+		if got := nodes[0].MustRead(Bob, leaves).State.Availability; got != presence.Offline {
 			t.Errorf("the device that has left is %v", got)
 		}
 		nodes[1].Cluster().Suspect("n1", true)
 		nodes[2].Cluster().Suspect("n1", true)
-		wait(100 * time.Second)
-		d.neverSaw(presence.Offline)
+		Wait(100 * time.Second)
+		d.NeverSaw(presence.Offline)
 	})
 }

@@ -1,4 +1,4 @@
-package actors
+package actors_test
 
 import (
 	"errors"
@@ -6,11 +6,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	. "rollcall/actors/internal/actortest"
 	"rollcall/messages"
 )
 
 func TestRequestsAreRefusedUntilTheirServiceIsRegistered(t *testing.T) {
-	w := start(t)
+	w := Start(t)
 	askAll := func(want error) {
 		t.Helper()
 		for _, m := range []proto.Message{&messages.FeedRead{}, &messages.Survey{}, &messages.TicketUse{}} {

@@ -1,4 +1,4 @@
-package actors
+package actors_test
 
 import (
 	"testing"
@@ -6,18 +6,20 @@ import (
 
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
+	"rollcall/actors"
+	. "rollcall/actors/internal/actortest"
 	"rollcall/presence"
 	"rollcall/tracing"
 )
 
 // signalling is a sink that signals each batch on a channel.
 type signalling struct {
-	sink
+	Sink
 	got chan struct{}
 }
 
-func (s *signalling) SendBatch(seq uint64, updates []*Update) {
-	s.sink.SendBatch(seq, updates)
+func (s *signalling) SendBatch(seq uint64, updates []*actors.Update) {
+	s.Sink.SendBatch(seq, updates)
 	s.got <- struct{}{}
 }
 
@@ -29,24 +31,24 @@ func BenchmarkTracing(b *testing.B) {
 		config tracing.Config
 	}{{"off", tracing.Config{}}, {"not sampled", tracing.Config{Exporter: nowhere}}, {"on", tracing.Config{Exporter: nowhere, Ratio: 1}}} {
 		b.Run(tt.name, func(b *testing.B) {
-			w := benchWorld(b)
-			w.env.Tracer = tracing.New(tt.config, "n1", "first", "test", time.Now)
-			defer w.env.Tracer.Close()
+			w := BenchWorld(b)
+			EnvOf(w.System).Tracer = tracing.New(tt.config, "n1", "first", "test", time.Now)
+			defer EnvOf(w.System).Tracer.Close()
 			publishOneByOne(b, w)
 		})
 	}
 }
 
-func publishOneByOne(b *testing.B, w *world) {
-	user, conn := userAt(home, "pub"), &signalling{got: make(chan struct{}, 64)}
-	link, err := w.Attach(b.Context(), Attach{Key: EndpointKey{User: userAt(home, "viewer"), ID: "e"}, Conn: conn})
+func publishOneByOne(b *testing.B, w *World) {
+	user, conn := UserAt(Home, "pub"), &signalling{got: make(chan struct{}, 64)}
+	link, err := w.Attach(b.Context(), actors.Attach{Key: actors.EndpointKey{User: UserAt(Home, "viewer"), ID: "e"}, Conn: conn})
 	if err != nil {
 		b.Fatal(err)
 	}
-	conn.link.Store(link)
-	w.watchAll([]*sink{&conn.sink}, func(int) []presence.UserID { return []presence.UserID{user} })
+	conn.Link.Store(link)
+	w.WatchAll([]*Sink{&conn.Sink}, func(int) []presence.UserID { return []presence.UserID{user} })
 	<-conn.got
-	states := []Publish{w.busy(), w.away()}
+	states := []actors.Publish{w.Busy(), w.Away()}
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		if _, err := w.Publish(b.Context(), user, states[i%2]); err != nil {

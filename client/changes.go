@@ -134,7 +134,7 @@ func (r *feedReader) follow(ctx context.Context) error {
 		switch {
 		case r.stopped || ctx.Err() != nil:
 			return ctx.Err()
-		case r.lines > 0 && r.After == "": // the first release sends no checkpoints
+		case r.lines > 0 && r.After == "": // release 0.1.0 sends no checkpoints
 			return ErrResync
 		case needsToken(broke):
 			r.api.dropToken()
@@ -151,7 +151,7 @@ func (r *feedReader) follow(ctx context.Context) error {
 	}
 }
 
-// open requests the changes of r.Users. If there are too many users, or the node runs the first release, it requests
+// open requests the changes of r.Users. If there are too many users, or the node runs release 0.1.0, it requests
 // all changes and take filters them.
 func (r *feedReader) open(ctx context.Context, to *gateway, token string) (io.ReadCloser, error) {
 	path := fmt.Sprintf("/v1/changes?checkpoints=true&follow=%t&after=%s", r.live, url.QueryEscape(r.After))

@@ -77,7 +77,7 @@ type ending struct {
 
 const maxFailures = 3
 
-// usersOnly is the start of the error text with which the first release refuses an application's connection. The client
+// usersOnly is the start of the error text with which release 0.1.0 refuses an application's connection. The client
 // retries, because another node of the cluster may be newer.
 const usersOnly = "a stream belongs to a user"
 

@@ -12,7 +12,7 @@ import (
 	"rollcall/presence"
 )
 
-// Policy holds the settings that a tenant's administrator controls. See docs/protocol.md for details.
+// Policy holds the settings that a tenant's administrator controls. See docs/concepts.md for details.
 type Policy struct {
 	Version        presence.Version    // set by the node
 	Org            string              // the name in endpoint URLs
@@ -74,7 +74,7 @@ func readPolicy(text []byte) (Policy, error) {
 	j := struct {
 		Policy
 		Version, Federation, IdleAfter, AwayAfter, Grace, ChangeInterval, History string
-	}{Policy: Policy{LastSeen: true}} // the first release has no such field
+	}{Policy: Policy{LastSeen: true}} // release 0.1.0 has no such field
 	errs := []error{json.Unmarshal(text, &j), nil, nil}
 	p := j.Policy
 	p.Version, errs[1] = presence.ParseVersion(j.Version)
@@ -108,7 +108,7 @@ func (p *Policy) write(fields map[string]any) {
 			fields[name] = true
 		}
 	}
-	if _, known := fields["lastSeen"]; known || !p.LastSeen { // the first release refuses this field
+	if _, known := fields["lastSeen"]; known || !p.LastSeen { // release 0.1.0 refuses this field
 		fields["lastSeen"] = p.LastSeen
 	}
 }

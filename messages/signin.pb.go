@@ -243,7 +243,7 @@ type PageSession struct {
 	RefreshToken  string                 `protobuf:"bytes,3,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`
 	User          string                 `protobuf:"bytes,4,opt,name=user,proto3" json:"user,omitempty"`                                  // with the tenant
 	SignedInMs    int64                  `protobuf:"varint,5,opt,name=signed_in_ms,json=signedInMs,proto3" json:"signed_in_ms,omitempty"` // when the session's first token was issued
-	BeganMs       int64                  `protobuf:"varint,6,opt,name=began_ms,json=beganMs,proto3" json:"began_ms,omitempty"`            // when it began by the nodes' clocks, since a provider rounds or backdates its times; 0 from release 276ff2df
+	BeganMs       int64                  `protobuf:"varint,6,opt,name=began_ms,json=beganMs,proto3" json:"began_ms,omitempty"`            // when it began by the nodes' clocks, since a provider rounds or backdates its times; 0 from release 0.3.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"context"
@@ -18,7 +18,9 @@ import (
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
+	"rollcall/persistence"
 	"rollcall/persistence/internal/badgerdb"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -50,18 +52,18 @@ type fill struct {
 	announced                bool
 }
 
-func (f fill) run(b *testing.B, s *Store) {
+func (f fill) run(b *testing.B, s *persistence.Store) {
 	slots := make(chan struct{}, f.inFlight)
 	var wg sync.WaitGroup
 	for n := range f.commits {
 		slots <- struct{}{}
 		wg.Add(1)
-		c := commitOf(user(contoso, n%f.users), presence.Version(n+1), presence.Busy)
+		c := CommitOf(User(Contoso, n%f.users), presence.Version(n+1), presence.Busy)
 		if !f.announced {
 			c.Feed = nil
 		}
 		if n%10 == 0 {
-			c.Wake = noon
+			c.Wake = Noon
 		}
 		s.Commit(c, func(err error) {
 			if err != nil {
@@ -78,7 +80,7 @@ func (f fill) run(b *testing.B, s *Store) {
 func BenchmarkCommit(b *testing.B) {
 	for _, inFlight := range []int{1, 64, 4096} {
 		b.Run(fmt.Sprintf("in-flight=%d", inFlight), func(b *testing.B) {
-			s := openStore(b, Config{Dir: b.TempDir(), Ballast: -1})
+			s := OpenStore(b, persistence.Config{Dir: b.TempDir(), Ballast: -1})
 			b.ReportAllocs()
 			began := cpu(b)
 			b.ResetTimer()
@@ -90,10 +92,10 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
-func filledStore(b *testing.B) (Config, int) {
+func filledStore(b *testing.B) (persistence.Config, int) {
 	b.Helper()
-	cfg := Config{Dir: b.TempDir(), Ballast: -1, NoSync: true}
-	s, err := Open(cfg)
+	cfg := persistence.Config{Dir: b.TempDir(), Ballast: -1, NoSync: true}
+	s, err := persistence.Open(cfg)
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -109,13 +111,13 @@ func filledStore(b *testing.B) (Config, int) {
 func BenchmarkLoadRandom(b *testing.B) {
 	const inFlight = 256
 	cfg, users := filledStore(b)
-	s := openStore(b, cfg)
+	s := OpenStore(b, cfg)
 	slots := make(chan struct{}, inFlight)
 	began := cpu(b)
 	b.ResetTimer()
 	for range b.N {
 		slots <- struct{}{}
-		s.Load(user(contoso, rand.IntN(users)), func(l Loaded, err error) {
+		s.Load(User(Contoso, rand.IntN(users)), func(l persistence.Loaded, err error) {
 			if err != nil || !l.Found {
 				b.Errorf("load: found %t, %v", l.Found, err)
 			}
@@ -138,7 +140,7 @@ func BenchmarkColdOpen(b *testing.B) {
 	var opening time.Duration
 	for range b.N {
 		began := time.Now()
-		s, err := Open(cfg)
+		s, err := persistence.Open(cfg)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -155,7 +157,7 @@ func BenchmarkColdOpen(b *testing.B) {
 // BenchmarkWakeups scans all users, a tenth of whom will change.
 func BenchmarkWakeups(b *testing.B) {
 	cfg, users := filledStore(b)
-	s := openStore(b, cfg)
+	s := OpenStore(b, cfg)
 	b.ResetTimer()
 	for range b.N {
 		found := 0
@@ -171,17 +173,17 @@ func BenchmarkWakeups(b *testing.B) {
 // on a disk that takes 20 ms per transaction.
 func BenchmarkBesideLargeUsers(b *testing.B) {
 	var slow atomic.Bool
-	cfg := Config{Dir: b.TempDir(), Ballast: -1, NoSync: true}
-	cfg.faults.Commit = func(txn *badger.Txn) error {
+	cfg := persistence.Config{Dir: b.TempDir(), Ballast: -1, NoSync: true}
+	FaultsOf(&cfg).Commit = func(txn *badger.Txn) error {
 		if slow.Load() {
 			<-time.After(20 * time.Millisecond)
 		}
 		return txn.Commit()
 	}
-	s := openStore(b, cfg)
+	s := OpenStore(b, cfg)
 	const people = 300
 	var all sync.WaitGroup
-	store := func(c Commit) {
+	store := func(c persistence.Commit) {
 		all.Add(1)
 		s.Commit(c, func(err error) {
 			if err != nil {
@@ -199,11 +201,11 @@ func BenchmarkBesideLargeUsers(b *testing.B) {
 	b.ResetTimer()
 	for round := range b.N {
 		for n := range people {
-			store(commitOf(user(contoso, n), versionAt(noon)+1+presence.Version(round), presence.Busy))
+			store(CommitOf(User(Contoso, n), VersionAt(Noon)+1+presence.Version(round), presence.Busy))
 		}
 		begun, others := time.Now(), make(chan time.Duration, 20)
 		for n := range cap(others) {
-			s.Commit(commitOf(user(contoso, people+n), versionAt(noon)+1+presence.Version(round), presence.Busy), func(err error) {
+			s.Commit(CommitOf(User(Contoso, people+n), VersionAt(Noon)+1+presence.Version(round), presence.Busy), func(err error) {
 				if err != nil {
 					b.Errorf("commit: %v", err)
 				}
@@ -223,7 +225,9 @@ func BenchmarkBesideLargeUsers(b *testing.B) {
 // BenchmarkCommitBesideCompactions uses small tables and levels, so that several levels are compacted all the time.
 func BenchmarkCommitBesideCompactions(b *testing.B) {
 	small := func(o *badger.Options) { o.BaseLevelSize = 4 << 20 }
-	s := openStore(b, Config{Dir: b.TempDir(), Ballast: -1, faults: faults{Faults: badgerdb.Faults{MemTable: 4 << 20, Tune: small}}})
+	cfg := persistence.Config{Dir: b.TempDir(), Ballast: -1}
+	FaultsOf(&cfg).Faults = badgerdb.Faults{MemTable: 4 << 20, Tune: small}
+	s := OpenStore(b, cfg)
 	began := cpu(b)
 	b.ResetTimer()
 	fill{commits: b.N, users: 1_000_000, inFlight: 4096, announced: true}.run(b, s)

@@ -1,9 +1,10 @@
-package persistence
+package persistence_test
 
 import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,8 +24,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 )
 
 const (
@@ -71,9 +74,9 @@ func TestTwoCompactionsLoseNoUser(t *testing.T) {
 			if out, err := child.CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {
 				t.Errorf("the child ended with %v and the output %q, want %q", err, out, c.want)
 			}
-			s, lost := openStore(t, crashConfig(dir)), 0
+			s, lost := OpenStore(t, crashConfig(dir)), 0
 			for n := range filesUsers {
-				if !load(t, s, filesCommit(n).User).Found {
+				if !Load(t, s, filesCommit(n).User).Found {
 					lost++
 				}
 			}
@@ -88,17 +91,18 @@ func TestTwoCompactionsLoseNoUser(t *testing.T) {
 func dueForCompaction(t *testing.T) string {
 	cfg := crashConfig(t.TempDir())
 	cfg.NoSync = true
-	cfg.Retention = Retention{Age: time.Nanosecond}
-	s := openStore(t, cfg)
+	cfg.Retention = persistence.Retention{Age: time.Nanosecond}
+	s := OpenStore(t, cfg)
 	storeUsers(t, s, filesUsers)
-	closeStore(t, s)
+	CloseStore(t, s)
 
-	cfg.faults.Tune = func(o *badger.Options) { o.NumLevelZeroTables = 1 }
-	s = openStore(t, cfg)
-	testkit.Eventually(t, "the first level is compacted", func() bool { return s.db.Badger.Levels()[0].NumTables == 0 })
-	closeStore(t, s)
+	FaultsOf(&cfg).Tune = func(o *badger.Options) { o.NumLevelZeroTables = 1 }
+	s = OpenStore(t, cfg)
+	testkit.Eventually(t, "the first level is compacted", func() bool { return DatabaseOf(s).Badger.Levels()[0].NumTables == 0 })
+	CloseStore(t, s)
 
-	db, err := badger.Open(cfg.database().Options().WithReadOnly(true).WithLogger(nil))
+	database := badgerdb.Config{Dir: cfg.Dir, Log: slog.New(slog.DiscardHandler), Faults: FaultsOf(&cfg).Faults}
+	db, err := badger.Open(database.Options().WithReadOnly(true).WithLogger(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,18 +152,18 @@ func writeManifest(t *testing.T, name string, tables []badger.TableInfo) {
 func runCompactions(t *testing.T, dir string, c compactionCase) {
 	cfg := crashConfig(dir)
 	cfg.Fatal = func(err error) { fmt.Println(err) }
-	cfg.faults.Tune = func(o *badger.Options) {
+	FaultsOf(&cfg).Tune = func(o *badger.Options) {
 		o.BaseLevelSize = 1 << 20 // the upper level is too large now
 		o.Logger = &overlappingLog{Logger: o.Logger, dir: o.Dir, c: c, second: make(chan struct{}), begun: make(chan struct{})}
 	}
-	s, err := Open(cfg)
+	s, err := persistence.Open(cfg)
 	if err != nil { // the compactions may meet the fault before Open returns
 		fmt.Println(err)
 		return
 	}
-	before := s.db.Badger.Levels()[upperLevel].NumTables
+	before := DatabaseOf(s).Badger.Levels()[upperLevel].NumTables
 	testkit.Eventually(t, "two compactions end", func() bool {
-		return s.failure.Err() != nil || c.fault == nil && s.db.Badger.Levels()[upperLevel].NumTables <= before-2
+		return FailureOf(s).Err() != nil || c.fault == nil && DatabaseOf(s).Badger.Levels()[upperLevel].NumTables <= before-2
 	})
 	if c.fault != nil {
 		wantRefusedCommit(t, s)

@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"errors"
@@ -10,8 +10,10 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -37,11 +39,11 @@ func (l filteredLog) Debugf(format string, args ...any) {
 	}
 }
 
-func wantRefusedCommit(t *testing.T, s *Store) {
+func wantRefusedCommit(t *testing.T, s *persistence.Store) {
 	t.Helper()
-	err := await(t, func(done func(error)) { s.Commit(commitOf(user(contoso, 1), 1<<40, presence.Busy), done) })
-	if !errors.Is(err, ErrFailed) {
-		t.Fatalf("a commit was answered with %v, want %v", err, ErrFailed)
+	err := Await(t, func(done func(error)) { s.Commit(CommitOf(User(Contoso, 1), 1<<40, presence.Busy), done) })
+	if !errors.Is(err, persistence.ErrFailed) {
+		t.Fatalf("a commit was answered with %v, want %v", err, persistence.ErrFailed)
 	}
 }
 
@@ -49,21 +51,21 @@ func wantRefusedCommit(t *testing.T, s *Store) {
 func TestFlattenWithoutItsLogLineFailsTheStore(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	cfg.NoSync = true
 	cfg.Fatal = func(error) {}
-	s := openStore(t, cfg)
+	s := OpenStore(t, cfg)
 	storeUsers(t, s, filesGroup)
-	closeStore(t, s)
-	cfg.faults.Tune = func(o *badger.Options) { o.NumLevelZeroTables = 1 }
-	s = openStore(t, cfg)
-	testkit.Eventually(t, "the first level is compacted", func() bool { return s.db.Badger.Levels()[0].NumTables == 0 })
-	closeStore(t, s)
+	CloseStore(t, s)
+	FaultsOf(&cfg).Tune = func(o *badger.Options) { o.NumLevelZeroTables = 1 }
+	s = OpenStore(t, cfg)
+	testkit.Eventually(t, "the first level is compacted", func() bool { return DatabaseOf(s).Badger.Levels()[0].NumTables == 0 })
+	CloseStore(t, s)
 
-	cfg.faults.Tune = filterLog(func(format string) bool { return format != badgerdb.LogFlatten })
-	s = openStore(t, cfg)
-	s.db.Flatten(s.writer.Pad)
-	if err := s.failure.Err(); !errors.Is(err, badgerdb.ErrChanged) {
+	FaultsOf(&cfg).Tune = filterLog(func(format string) bool { return format != badgerdb.LogFlatten })
+	s = OpenStore(t, cfg)
+	DatabaseOf(s).Flatten(WriterOf(s).Pad)
+	if err := FailureOf(s).Err(); !errors.Is(err, badgerdb.ErrChanged) {
 		t.Errorf("the store's failure is %v, want %v", err, badgerdb.ErrChanged)
 	}
 	wantRefusedCommit(t, s)
@@ -73,31 +75,31 @@ func TestFlattenWithoutItsLogLineFailsTheStore(t *testing.T) {
 func TestLogStaysUntilTheNameOfItsTableIsSynced(t *testing.T) {
 	testkit.Slow(t)
 	var failing atomic.Bool // and so no parallel test: the error would reach stores with a table of the same id
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	cfg.Fatal = func(error) {}
-	cfg.faults.SyncDir = func(dir string) error {
+	FaultsOf(&cfg).SyncDir = func(dir string) error {
 		if failing.Load() {
 			return errDisk
 		}
 		return datadir.SyncDir(dir)
 	}
-	s := openStore(t, cfg)
-	commit(t, s, commitOf(user(contoso, 1), 1, presence.Busy))
+	s := OpenStore(t, cfg)
+	Commit(t, s, CommitOf(User(Contoso, 1), 1, presence.Busy))
 	failing.Store(true)
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close() }() // moves the log into a table
 	select {
-	case <-s.failure.Done():
+	case <-FailureOf(s).Done():
 	case err := <-closed:
 		t.Fatalf("the store was closed with %v, and its directory was not synced", err)
-	case <-time.After(maxWait):
+	case <-time.After(MaxWait):
 		t.Fatal("the store neither fails nor closes")
 	}
 	if !there(filepath.Join(cfg.Dir, datadir.BadgerDir, "00001.mem")) {
 		t.Error("the log was deleted")
 	}
 	failing.Store(false)
-	if err := receive(t, closed); !errors.Is(err, ErrFailed) {
-		t.Errorf("the store was closed with %v, want %v", err, ErrFailed)
+	if err := Receive(t, closed); !errors.Is(err, persistence.ErrFailed) {
+		t.Errorf("the store was closed with %v, want %v", err, persistence.ErrFailed)
 	}
 }

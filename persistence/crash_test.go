@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"bufio"
@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -30,10 +32,10 @@ var crashTenants = []presence.TenantID{{1}, {2}, {3}}
 
 // crashConfig has small memtables, so that a kill also meets flushes and
 // compactions.
-func crashConfig(dir string) Config {
-	cfg := Config{Dir: dir, Ballast: -1}
-	cfg.faults.MemTable = imageTable
-	cfg.faults.statfs = func(string) (free, total uint64, err error) { return 1 << 40, 1 << 40, nil }
+func crashConfig(dir string) persistence.Config {
+	cfg := persistence.Config{Dir: dir, Ballast: -1}
+	FaultsOf(&cfg).MemTable = ImageTable
+	FaultsOf(&cfg).Statfs = func(string) (free, total uint64, err error) { return 1 << 40, 1 << 40, nil }
 	return cfg
 }
 
@@ -53,7 +55,7 @@ func crashChild() bool {
 		crashCycle(dir, base)
 		return true
 	}
-	s, err := Open(crashConfig(dir))
+	s, err := persistence.Open(crashConfig(dir))
 	if err != nil {
 		fmt.Println("failed", err)
 		return true
@@ -66,12 +68,12 @@ func crashChild() bool {
 	return true
 }
 
-func crashWriter(s *Store, w int, base presence.Version) {
+func crashWriter(s *persistence.Store, w int, base presence.Version) {
 	acked := make(chan error, 1)
 	for n := presence.Version(1); ; n++ {
 		tenant := int(n) % len(crashTenants)
 		who := w + crashWriters*(int(n)/len(crashTenants)%(crashUsers/crashWriters+1)) // users of this writer alone
-		c := commitOf(user(crashTenants[tenant], who), base+n, presence.Busy)
+		c := CommitOf(User(crashTenants[tenant], who), base+n, presence.Busy)
 		note := presence.Note{Content: strings.Repeat("note ", 500)}
 		c.Elements = append(c.Elements, presence.Element{Key: presence.NoteKey, Stamp: presence.Stamp{Version: c.Version}, Value: note})
 		s.Commit(c, func(err error) { acked <- err })
@@ -124,7 +126,7 @@ func crashRound(t *testing.T, dir string, c crash) {
 	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
-	stuck := time.AfterFunc(maxWait, func() { _ = child.Process.Kill() }) // shows as too few lines
+	stuck := time.AfterFunc(MaxWait, func() { _ = child.Process.Kill() }) // shows as too few lines
 	defer stuck.Stop()
 	lines, until := 0, 200+round*137
 	for in := bufio.NewScanner(out); in.Scan(); lines++ {
@@ -172,19 +174,19 @@ func TestAcknowledgedCommitsSurviveSIGKILL(t *testing.T) {
 
 func checkAfterCrash(t *testing.T, dir string, round int, acked map[crashKey][]presence.Version) {
 	t.Helper()
-	s, err := Open(crashConfig(dir))
+	s, err := persistence.Open(crashConfig(dir))
 	if err != nil {
 		t.Fatalf("round %d: %v", round, err)
 	}
-	defer closeStore(t, s)
+	defer CloseStore(t, s)
 	inFeed := map[presence.UserID][]presence.Version{}
 	for _, tenant := range crashTenants {
 		readFeed(t, s, tenant, inFeed)
 	}
 	for key, versions := range acked {
-		u := user(crashTenants[key.tenant], key.who)
+		u := User(crashTenants[key.tenant], key.who)
 		feed := inFeed[u]
-		stored := load(t, s, u)
+		stored := Load(t, s, u)
 		if len(feed) == 0 || feed[len(feed)-1] != stored.Version {
 			t.Errorf("round %d: %s is stored with version %d, the feed disagrees", round, u, stored.Version)
 		}
@@ -201,12 +203,12 @@ func checkAfterCrash(t *testing.T, dir string, round int, acked map[crashKey][]p
 }
 
 // readFeed reads a whole feed in pages, and checks that each user's versions strictly increase.
-func readFeed(t *testing.T, s *Store, tenant presence.TenantID, into map[presence.UserID][]presence.Version) {
+func readFeed(t *testing.T, s *persistence.Store, tenant presence.TenantID, into map[presence.UserID][]presence.Version) {
 	t.Helper()
-	var at Token
+	var at persistence.Token
 	for {
 		changes, next, err := s.Changes(tenant, at, 1000)
-		if errors.Is(err, ErrResync) || err != nil {
+		if errors.Is(err, persistence.ErrResync) || err != nil {
 			t.Fatalf("feed: %v", err)
 		}
 		for _, c := range changes {
@@ -231,13 +233,13 @@ func readFeed(t *testing.T, s *Store, tenant presence.TenantID, into map[presenc
 func crashCycle(dir string, base presence.Version) {
 	for n := presence.Version(1); ; n++ {
 		fmt.Println("opening")
-		s, err := Open(crashConfig(dir))
+		s, err := persistence.Open(crashConfig(dir))
 		if err != nil {
 			fmt.Println("failed", err)
 			return
 		}
 		acked := make(chan error, 1)
-		s.Commit(commitOf(user(contoso, 1), base+n, presence.Busy), func(err error) { acked <- err })
+		s.Commit(CommitOf(User(Contoso, 1), base+n, presence.Busy), func(err error) { acked <- err })
 		if err := <-acked; err != nil {
 			fmt.Println("failed", err)
 			return
@@ -297,13 +299,13 @@ func TestStoreReopensAfterAKillDuringOpenOrClose(t *testing.T) {
 		}
 		life := time.Duration(rand.IntN(60_000)) * time.Microsecond
 		newest = max(newest, cycleRound(t, dir, round, life))
-		s, err := Open(crashConfig(dir))
+		s, err := persistence.Open(crashConfig(dir))
 		if err != nil {
 			t.Fatalf("round %d, killed after %v: %v", round, life, err)
 		}
-		if got := load(t, s, user(contoso, 1)); got.Version < newest {
+		if got := Load(t, s, User(Contoso, 1)); got.Version < newest {
 			t.Fatalf("round %d: version %d, acknowledged was %d", round, got.Version, newest)
 		}
-		closeStore(t, s)
+		CloseStore(t, s)
 	}
 }

@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"bytes"
@@ -15,20 +15,16 @@ import (
 	"testing"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/persistence/internal/kv"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
-const (
-	imageTable   = 4 << 20
-	imageFlushed = 2000 // users that lie in tables
-	imageLogged  = 60   // and more that lie in the log
-)
-
-func imageConfig(dir string) Config {
-	cfg := Config{Dir: dir, Ballast: -1}
-	cfg.faults.MemTable = imageTable
+func imageConfig(dir string) persistence.Config {
+	cfg := persistence.Config{Dir: dir, Ballast: -1}
+	FaultsOf(&cfg).MemTable = ImageTable
 	return cfg
 }
 
@@ -37,13 +33,13 @@ func imageConfig(dir string) Config {
 func crashedImage(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	fill := func(from, to int) *Store {
+	fill := func(from, to int) *persistence.Store {
 		cfg := imageConfig(dir)
 		cfg.NoSync = true
-		s := openStore(t, cfg)
+		s := OpenStore(t, cfg)
 		answers := make(chan error, to-from)
 		for n := from; n < to; n++ {
-			c := commitOf(user(contoso, n), presence.Version(n+1), presence.Busy)
+			c := CommitOf(User(Contoso, n), presence.Version(n+1), presence.Busy)
 			c.Elements = append(c.Elements, presence.Element{
 				Key: presence.NoteKey, Stamp: presence.Stamp{Version: c.Version},
 				Value: presence.Note{Content: strings.Repeat(fmt.Sprint("note ", n), 50)},
@@ -57,11 +53,11 @@ func crashedImage(t *testing.T) string {
 		}
 		return s
 	}
-	closeStore(t, fill(0, imageFlushed))
-	s := fill(imageFlushed, imageFlushed+imageLogged-1)
-	commit(t, s, commitOf(user(contoso, imageFlushed+imageLogged-1), imageFlushed+imageLogged, presence.Busy)) // a last transaction of one
+	CloseStore(t, fill(0, ImageFlushed))
+	s := fill(ImageFlushed, ImageFlushed+ImageLogged-1)
+	Commit(t, s, CommitOf(User(Contoso, ImageFlushed+ImageLogged-1), ImageFlushed+ImageLogged, presence.Busy)) // a last transaction of one
 	image := copyDir(t, dir)
-	closeStore(t, s)
+	CloseStore(t, s)
 	return image
 }
 
@@ -145,12 +141,12 @@ func edit(t *testing.T, name string, change func([]byte) []byte) {
 func wantRefused(t *testing.T, dir string, reason error) {
 	t.Helper()
 	before := contents(t, dir)
-	s, err := Open(imageConfig(dir))
+	s, err := persistence.Open(imageConfig(dir))
 	if err == nil {
-		closeStore(t, s)
+		CloseStore(t, s)
 		t.Fatal("opened")
 	}
-	var refused *RefusedError
+	var refused *persistence.RefusedError
 	if !errors.As(err, &refused) || !errors.Is(err, reason) {
 		t.Fatalf("refused with %v, want %v", err, reason)
 	}
@@ -184,40 +180,40 @@ func TestDamagedDirectoryIsRefusedAndStaysAsItIs(t *testing.T) {
 		change func([]byte) []byte // nil: the file is removed
 		want   error
 	}{
-		"table: first bit":                {sst, flip(0), ErrDamaged},
-		"table: a bit in the middle":      {sst, flip(0.5), ErrDamaged},
-		"table: a bit in the index":       {sst, flip(0.995), ErrDamaged},
-		"table: last bit":                 {sst, flip(1), ErrDamaged},
-		"table: cut in half":              {sst, cut(0.5), ErrDamaged},
-		"table: empty":                    {sst, cut(0), ErrDamaged},
-		"table: gone":                     {sst, nil, ErrDamaged},
-		"log: in the header":              {mem, func(b []byte) []byte { b[3] ^= 1; return b }, ErrDamaged},
-		"log: first record":               {mem, func(b []byte) []byte { b[60] ^= 1; return b }, ErrDamaged},
-		"log: a record in the middle":     {mem, inLog(0.5), ErrDamaged},
-		"log: last transaction's record":  {mem, lastTransaction(40), ErrDamaged},
-		"log: last transaction's end":     {mem, lastTransaction(-10), ErrDamaged},
-		"log: last transaction's end tag": {mem, lastTransaction(-1), ErrDamaged},
-		"log: cut inside a record":        {mem, func(b []byte) []byte { return b[:logEndOf(b)/2] }, ErrDamaged},
-		"log: empty":                      {mem, cut(0), ErrDamaged},
-		"log: gone":                       {mem, nil, ErrDamaged},
-		"manifest: magic":                 {manifest, flip(0), ErrDamaged},
-		"manifest: a bit in a record":     {manifest, flip(0.5), ErrDamaged},
-		"manifest: last bit":              {manifest, flip(1), ErrDamaged},
-		"manifest: length of a record":    {manifest, func(b []byte) []byte { b[11] ^= 0x40; return b }, ErrDamaged},
-		"manifest: loses its tail":        {manifest, cut(0.6), ErrDamaged},
-		"manifest: only its head is left": {manifest, func(b []byte) []byte { return b[:8] }, ErrDamaged},
-		"manifest: empty":                 {manifest, cut(0), ErrDamaged},
-		"manifest: gone":                  {manifest, nil, ErrDamaged},
+		"table: first bit":                {sst, flip(0), persistence.ErrDamaged},
+		"table: a bit in the middle":      {sst, flip(0.5), persistence.ErrDamaged},
+		"table: a bit in the index":       {sst, flip(0.995), persistence.ErrDamaged},
+		"table: last bit":                 {sst, flip(1), persistence.ErrDamaged},
+		"table: cut in half":              {sst, cut(0.5), persistence.ErrDamaged},
+		"table: empty":                    {sst, cut(0), persistence.ErrDamaged},
+		"table: gone":                     {sst, nil, persistence.ErrDamaged},
+		"log: in the header":              {mem, func(b []byte) []byte { b[3] ^= 1; return b }, persistence.ErrDamaged},
+		"log: first record":               {mem, func(b []byte) []byte { b[60] ^= 1; return b }, persistence.ErrDamaged},
+		"log: a record in the middle":     {mem, inLog(0.5), persistence.ErrDamaged},
+		"log: last transaction's record":  {mem, lastTransaction(40), persistence.ErrDamaged},
+		"log: last transaction's end":     {mem, lastTransaction(-10), persistence.ErrDamaged},
+		"log: last transaction's end tag": {mem, lastTransaction(-1), persistence.ErrDamaged},
+		"log: cut inside a record":        {mem, func(b []byte) []byte { return b[:logEndOf(b)/2] }, persistence.ErrDamaged},
+		"log: empty":                      {mem, cut(0), persistence.ErrDamaged},
+		"log: gone":                       {mem, nil, persistence.ErrDamaged},
+		"manifest: magic":                 {manifest, flip(0), persistence.ErrDamaged},
+		"manifest: a bit in a record":     {manifest, flip(0.5), persistence.ErrDamaged},
+		"manifest: last bit":              {manifest, flip(1), persistence.ErrDamaged},
+		"manifest: length of a record":    {manifest, func(b []byte) []byte { b[11] ^= 0x40; return b }, persistence.ErrDamaged},
+		"manifest: loses its tail":        {manifest, cut(0.6), persistence.ErrDamaged},
+		"manifest: only its head is left": {manifest, func(b []byte) []byte { return b[:8] }, persistence.ErrDamaged},
+		"manifest: empty":                 {manifest, cut(0), persistence.ErrDamaged},
+		"manifest: gone":                  {manifest, nil, persistence.ErrDamaged},
 		"manifest: of another format": {manifest, func(b []byte) []byte {
 			binary.BigEndian.PutUint16(b[4:], datadir.FormatVersion+1)
 			return b
-		}, ErrFormat},
-		"registry: a bit":             {"badger/KEYREGISTRY", flip(1), ErrDamaged},
-		"identity: gone":              {"identity", nil, ErrIdentity},
-		"identity: empty":             {"identity", cut(0), ErrIdentity},
-		"identity: cut off":           {"identity", cut(0.7), ErrIdentity},
-		"identity: of another node":   {"identity", rewritten(func(id *datadir.Identity) { id.Node++ }), ErrMismatch},
-		"identity: of another format": {"identity", rewritten(func(id *datadir.Identity) { id.Format++ }), ErrFormat},
+		}, persistence.ErrFormat},
+		"registry: a bit":             {"badger/KEYREGISTRY", flip(1), persistence.ErrDamaged},
+		"identity: gone":              {"identity", nil, persistence.ErrIdentity},
+		"identity: empty":             {"identity", cut(0), persistence.ErrIdentity},
+		"identity: cut off":           {"identity", cut(0.7), persistence.ErrIdentity},
+		"identity: of another node":   {"identity", rewritten(func(id *datadir.Identity) { id.Node++ }), persistence.ErrMismatch},
+		"identity: of another format": {"identity", rewritten(func(id *datadir.Identity) { id.Format++ }), persistence.ErrFormat},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := copyDir(t, image)
@@ -306,7 +302,7 @@ func TestAnyFlippedBitInTheIdentityIsDetected(t *testing.T) {
 		}
 	}
 	edit(t, name, func(b []byte) []byte { b[len(b)/2] ^= 1; return b })
-	wantRefused(t, dir, ErrIdentity)
+	wantRefused(t, dir, persistence.ErrIdentity)
 }
 
 // A directory left by a crash must open and hold every acknowledged commit.
@@ -314,7 +310,7 @@ func TestCrashedDirectoryOpens(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	image := crashedImage(t)
-	last := user(contoso, imageFlushed+imageLogged-1)
+	last := User(Contoso, ImageFlushed+ImageLogged-1)
 	for name, tt := range map[string]struct {
 		prepare func(t *testing.T, dir string)
 		lost    bool // the last transaction was never acknowledged
@@ -360,19 +356,19 @@ func TestCrashedDirectoryOpens(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := copyDir(t, image)
 			tt.prepare(t, dir)
-			s, err := Open(imageConfig(dir))
+			s, err := persistence.Open(imageConfig(dir))
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer closeStore(t, s)
-			for n := range imageFlushed + imageLogged - 1 {
-				if n%97 == 0 || n >= imageFlushed {
-					if got := load(t, s, user(contoso, n)); got.Version != presence.Version(n+1) {
+			defer CloseStore(t, s)
+			for n := range ImageFlushed + ImageLogged - 1 {
+				if n%97 == 0 || n >= ImageFlushed {
+					if got := Load(t, s, User(Contoso, n)); got.Version != presence.Version(n+1) {
 						t.Fatalf("user %d has version %d", n, got.Version)
 					}
 				}
 			}
-			if got := load(t, s, last); got.Found == tt.lost {
+			if got := Load(t, s, last); got.Found == tt.lost {
 				t.Errorf("the last commit is found: %t", got.Found)
 			}
 		})

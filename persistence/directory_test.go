@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"errors"
@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -28,12 +30,12 @@ func TestForeignDirectoryIsRefusedAndNothingIsMadeInIt(t *testing.T) {
 		file string // made in the directory
 		want error
 	}{
-		"a document":                  {"letter.txt", ErrForeign},
-		"a folder":                    {"photos/holiday.jpg", ErrForeign},
-		"a hidden file":               {".profile", ErrForeign},
-		"a Badger store by another":   {"MANIFEST", ErrForeign},
-		"our store without identity":  {"badger/MANIFEST", ErrIdentity},
-		"our ballast without a store": {"ballast", ErrIdentity},
+		"a document":                  {"letter.txt", persistence.ErrForeign},
+		"a folder":                    {"photos/holiday.jpg", persistence.ErrForeign},
+		"a hidden file":               {".profile", persistence.ErrForeign},
+		"a Badger store by another":   {"MANIFEST", persistence.ErrForeign},
+		"our store without identity":  {"badger/MANIFEST", persistence.ErrIdentity},
+		"our ballast without a store": {"ballast", persistence.ErrIdentity},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -55,11 +57,11 @@ func TestUnusablePathIsRefused(t *testing.T) {
 		"not to be written to": "/proc",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, err := Open(Config{Dir: dir})
+			s, err := persistence.Open(persistence.Config{Dir: dir})
 			if err == nil {
-				closeStore(t, s)
+				CloseStore(t, s)
 			}
-			var refused *RefusedError
+			var refused *persistence.RefusedError
 			if !errors.As(err, &refused) {
 				t.Fatalf("answered %v, want a RefusedError", err)
 			}
@@ -70,22 +72,22 @@ func TestUnusablePathIsRefused(t *testing.T) {
 func TestDirectoryInUseIsRefused(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	cfg := testConfig(t)
-	s := openStore(t, cfg)
-	if _, err := Open(cfg); !errors.Is(err, ErrLocked) {
+	cfg := TestConfig(t)
+	s := OpenStore(t, cfg)
+	if _, err := persistence.Open(cfg); !errors.Is(err, persistence.ErrLocked) {
 		t.Errorf("a second Open answered %v, want ErrLocked", err)
 	}
-	if err := Reset(cfg.Dir); !errors.Is(err, ErrLocked) {
+	if err := persistence.Reset(cfg.Dir); !errors.Is(err, persistence.ErrLocked) {
 		t.Errorf("Reset answered %v, want ErrLocked", err)
 	}
-	announce(t, s, user(contoso, 1), 1, 1) // the first is not disturbed
+	Announce(t, s, User(Contoso, 1), 1, 1) // the first is not disturbed
 }
 
 func TestNewDirectoryIsPrivateAndMayHoldLostAndFound(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "a", "b")
-	s := openStore(t, Config{Dir: dir, Ballast: 1 << 20})
-	closeStore(t, s)
+	s := OpenStore(t, persistence.Config{Dir: dir, Ballast: 1 << 20})
+	CloseStore(t, s)
 	for name, want := range map[string]os.FileMode{".": 0o700, "badger": 0o700, "identity": 0o600, "ballast": 0o600} {
 		info, err := os.Stat(filepath.Join(dir, name))
 		if err != nil {
@@ -99,7 +101,7 @@ func TestNewDirectoryIsPrivateAndMayHoldLostAndFound(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(mount, "lost+found"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	closeStore(t, openStore(t, Config{Dir: mount, Ballast: -1}))
+	CloseStore(t, OpenStore(t, persistence.Config{Dir: mount, Ballast: -1}))
 }
 
 // A kill at any step of making a directory leaves one that opens.
@@ -117,8 +119,8 @@ func TestHalfMadeDirectoryOpens(t *testing.T) {
 			}
 		},
 		"a store without the identity inside": func(t *testing.T, dir string) {
-			s := openStore(t, Config{Dir: dir, Ballast: -1})
-			closeStore(t, s)
+			s := OpenStore(t, persistence.Config{Dir: dir, Ballast: -1})
+			CloseStore(t, s)
 			if err := os.RemoveAll(filepath.Join(dir, datadir.BadgerDir)); err != nil {
 				t.Fatal(err)
 			}
@@ -126,13 +128,13 @@ func TestHalfMadeDirectoryOpens(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cfg := testConfig(t)
+			cfg := TestConfig(t)
 			leave(t, cfg.Dir)
-			s := openStore(t, cfg)
+			s := OpenStore(t, cfg)
 			node := s.Node()
-			announce(t, s, user(contoso, 1), 1, 1)
-			closeStore(t, s)
-			if s = openStore(t, cfg); s.Node() != node || !load(t, s, user(contoso, 1)).Found {
+			Announce(t, s, User(Contoso, 1), 1, 1)
+			CloseStore(t, s)
+			if s = OpenStore(t, cfg); s.Node() != node || !Load(t, s, User(Contoso, 1)).Found {
 				t.Error("the store is not the one that was made")
 			}
 		})
@@ -141,7 +143,7 @@ func TestHalfMadeDirectoryOpens(t *testing.T) {
 
 func makeIdentity(t *testing.T, dir string) {
 	t.Helper()
-	id := datadir.NewIdentity(noon)
+	id := datadir.NewIdentity(Noon)
 	if err := datadir.WriteIdentity(dir, id); err != nil {
 		t.Fatal(err)
 	}
@@ -150,15 +152,15 @@ func makeIdentity(t *testing.T, dir string) {
 func TestResetMovesADamagedStoreAside(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
-	s := openStore(t, Config{Dir: dir, Ballast: -1})
+	s := OpenStore(t, persistence.Config{Dir: dir, Ballast: -1})
 	node := s.Node()
-	commit(t, s, commitOf(user(contoso, 1), 1, presence.Busy))
-	closeStore(t, s)
+	Commit(t, s, CommitOf(User(Contoso, 1), 1, presence.Busy))
+	CloseStore(t, s)
 	edit(t, filepath.Join(dir, datadir.IdentityFile), flip(0.5))
-	wantRefused(t, dir, ErrIdentity)
+	wantRefused(t, dir, persistence.ErrIdentity)
 	before := contents(t, dir)
 
-	if err := Reset(dir); err != nil {
+	if err := persistence.Reset(dir); err != nil {
 		t.Fatal(err)
 	}
 	aside, err := filepath.Glob(dir + ".broken-*")
@@ -168,8 +170,8 @@ func TestResetMovesADamagedStoreAside(t *testing.T) {
 	if !same(before, contents(t, aside[0])) {
 		t.Error("what was moved aside is not what was there")
 	}
-	s = openStore(t, Config{Dir: dir, Ballast: -1})
-	if s.Node() == node || load(t, s, user(contoso, 1)).Found {
+	s = OpenStore(t, persistence.Config{Dir: dir, Ballast: -1})
+	if s.Node() == node || Load(t, s, User(Contoso, 1)).Found {
 		t.Error("the new store is not new")
 	}
 }
@@ -177,15 +179,15 @@ func TestResetMovesADamagedStoreAside(t *testing.T) {
 func TestResetLeavesOtherDirectoriesUnchanged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := Reset(dir); err != nil {
+	if err := persistence.Reset(dir); err != nil {
 		t.Errorf("an empty directory: %v", err)
 	}
-	if err := Reset(filepath.Join(dir, "missing")); err != nil {
+	if err := persistence.Reset(filepath.Join(dir, "missing")); err != nil {
 		t.Errorf("a missing directory: %v", err)
 	}
 	writeFile(t, filepath.Join(dir, "letter.txt"), "dear")
 	before := contents(t, dir)
-	if err := Reset(dir); !errors.Is(err, ErrForeign) || !strings.Contains(err.Error(), "letter.txt") {
+	if err := persistence.Reset(dir); !errors.Is(err, persistence.ErrForeign) || !strings.Contains(err.Error(), "letter.txt") {
 		t.Errorf("a foreign directory: %v, want ErrForeign", err)
 	}
 	if !same(before, contents(t, dir)) {

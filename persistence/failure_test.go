@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"errors"
@@ -11,7 +11,9 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -20,58 +22,58 @@ import (
 func TestFailedStoreOpensAgainWithEverything(t *testing.T) {
 	t.Parallel()
 	const before = 99
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	cfg.Fatal = func(error) {}
 	broken := cfg
 	n := 0
-	broken.faults.Commit = func(txn *badger.Txn) error {
+	FaultsOf(&broken).Commit = func(txn *badger.Txn) error {
 		if n++; n > before {
 			return errDisk
 		}
 		return txn.Commit()
 	}
-	s := openStore(t, broken)
+	s := OpenStore(t, broken)
 	for i := range before {
-		commit(t, s, commitOf(user(contoso, i), presence.Version(i+1), presence.Busy))
+		Commit(t, s, CommitOf(User(Contoso, i), presence.Version(i+1), presence.Busy))
 	}
-	err := await(t, func(done func(error)) {
-		s.Commit(commitOf(user(contoso, before), before+1, presence.Busy), done)
+	err := Await(t, func(done func(error)) {
+		s.Commit(CommitOf(User(Contoso, before), before+1, presence.Busy), done)
 	})
-	if !errors.Is(err, ErrFailed) {
+	if !errors.Is(err, persistence.ErrFailed) {
 		t.Fatalf("the commit was answered %v, want ErrFailed", err)
 	}
-	if err := s.Close(); !errors.Is(err, ErrFailed) {
+	if err := s.Close(); !errors.Is(err, persistence.ErrFailed) {
 		t.Errorf("closed with %v, want ErrFailed", err)
 	}
-	s = openStore(t, cfg)
+	s = OpenStore(t, cfg)
 	for i := range before {
-		if got := load(t, s, user(contoso, i)); got.Version != presence.Version(i+1) {
+		if got := Load(t, s, User(Contoso, i)); got.Version != presence.Version(i+1) {
 			t.Fatalf("user %d has version %d", i, got.Version)
 		}
 	}
 }
 
-// After a failure, the first release closed Badger, which removes the log, but kept the directory marked as open. Such
+// After a failure, release 0.1.0 closed Badger, which removes the log, but kept the directory marked as open. Such
 // a directory must open, whereas one that is in use and has lost its log must not.
 func TestMissingLogIsDamageOnlyInADirectoryInUse(t *testing.T) {
 	t.Parallel()
-	cfg := testConfig(t)
-	s := openStore(t, cfg)
-	commit(t, s, commitOf(user(contoso, 1), 1, presence.Busy))
+	cfg := TestConfig(t)
+	s := OpenStore(t, cfg)
+	Commit(t, s, CommitOf(User(Contoso, 1), 1, presence.Busy))
 	lost := copyDir(t, cfg.Dir)
-	closeStore(t, s)
+	CloseStore(t, s)
 	edit(t, filepath.Join(cfg.Dir, datadir.IdentityFile), rewritten(func(id *datadir.Identity) { id.State = datadir.StateFirst }))
 	if err := os.Truncate(imageFile(t, cfg.Dir, "badger/*.vlog"), 1<<20); err != nil { // Badger cuts it last
 		t.Fatal(err)
 	}
-	if s = openStore(t, cfg); !load(t, s, user(contoso, 1)).Found {
+	if s = OpenStore(t, cfg); !Load(t, s, User(Contoso, 1)).Found {
 		t.Error("the commit is lost")
 	}
 	if err := os.Remove(imageFile(t, lost, "badger/*.mem")); err != nil {
 		t.Fatal(err)
 	}
 	cfg.Dir = lost
-	if _, err := Open(cfg); !errors.Is(err, ErrDamaged) {
+	if _, err := persistence.Open(cfg); !errors.Is(err, persistence.ErrDamaged) {
 		t.Errorf("without its log it answered %v, want ErrDamaged", err)
 	}
 }
@@ -107,14 +109,14 @@ func TestFileLimitIsNotReportedAsDamage(t *testing.T) {
 	before := contents(t, dir)
 	for more := uint64(2); ; more++ {
 		raise := limitFiles(t, more)
-		s, err := Open(imageConfig(dir))
+		s, err := persistence.Open(imageConfig(dir))
 		raise()
 		if err == nil {
 			t.Logf("it opens with %d files", more)
-			closeStore(t, s)
+			CloseStore(t, s)
 			return
 		}
-		if !errors.Is(err, ErrAccess) || !strings.Contains(err.Error(), "LimitNOFILE") || strings.Contains(err.Error(), "--reset-data") {
+		if !errors.Is(err, persistence.ErrAccess) || !strings.Contains(err.Error(), "LimitNOFILE") || strings.Contains(err.Error(), "--reset-data") {
 			t.Fatalf("with %d files: %v", more, err)
 		}
 		if more < 3 && !same(before, contents(t, dir)) {

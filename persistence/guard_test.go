@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"errors"
@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -24,15 +26,15 @@ func (d *disk) statfs(string) (free, total uint64, err error) {
 	return d.free.Load(), d.total.Load(), nil
 }
 
-func guarded(t *testing.T, free, total uint64) (Config, *disk) {
+func guarded(t *testing.T, free, total uint64) (persistence.Config, *disk) {
 	t.Helper()
 	d := &disk{}
 	d.free.Store(free)
 	d.total.Store(total)
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	cfg.Ballast = 1 << 20
-	cfg.faults.statfs = d.statfs
-	cfg.faults.every = time.Millisecond
+	FaultsOf(&cfg).Statfs = d.statfs
+	FaultsOf(&cfg).Every = time.Millisecond
 	return cfg, d
 }
 
@@ -50,35 +52,35 @@ func TestLowDiskRefusesCommitsUntilThereIsRoomAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg, d := guarded(t, tt.total, tt.total)
-			s := openStore(t, cfg)
-			alice := user(contoso, 1)
+			s := OpenStore(t, cfg)
+			alice := User(Contoso, 1)
 			d.free.Store(tt.above)
-			announce(t, s, alice, 1, 1)
+			Announce(t, s, alice, 1, 1)
 
 			d.free.Store(tt.below)
 			testkit.Eventually(t, "commits are refused", func() bool { return !s.Writable() })
 			for what, op := range map[string]func(done func(error)){
-				"commit": func(done func(error)) { s.Commit(commitOf(alice, 2, presence.Away), done) },
+				"commit": func(done func(error)) { s.Commit(CommitOf(alice, 2, presence.Away), done) },
 				"merge": func(done func(error)) {
-					s.Merge([]Commit{commitOf(alice, 2, presence.Away)}, nil, func(_ []bool, err error) { done(err) })
+					s.Merge([]persistence.Commit{CommitOf(alice, 2, presence.Away)}, nil, func(_ []bool, err error) { done(err) })
 				},
-				"policy": func(done func(error)) { s.CommitPolicy(presence.DefaultPolicy(contoso), done) },
+				"policy": func(done func(error)) { s.CommitPolicy(presence.DefaultPolicy(Contoso), done) },
 			} {
-				if err := await(t, op); !errors.Is(err, ErrStorageLow) {
+				if err := Await(t, op); !errors.Is(err, persistence.ErrStorageLow) {
 					t.Errorf("%s answered %v, want ErrStorageLow", what, err)
 				}
 			}
-			if got := load(t, s, alice); got.Version != 1 {
+			if got := Load(t, s, alice); got.Version != 1 {
 				t.Errorf("reads go on, but gave version %d", got.Version)
 			}
 			d.free.Store(tt.above) // not enough to come back
-			s.guard.Check()
+			GuardOf(s).Check()
 			if s.Writable() {
 				t.Error("commits are taken right at the limit: they would flap")
 			}
 			d.free.Store(tt.back)
 			testkit.Eventually(t, "commits are taken again", s.Writable)
-			announce(t, s, alice, 3, 3)
+			Announce(t, s, alice, 3, 3)
 		})
 	}
 }
@@ -87,7 +89,7 @@ func TestBallastIsDeletedWhenTheDiskIsNearlyFull(t *testing.T) {
 	t.Parallel()
 	const mib, total = 1 << 20, 4096 << 20
 	cfg, d := guarded(t, total, total)
-	s := openStore(t, cfg)
+	s := OpenStore(t, cfg)
 	ballast := filepath.Join(cfg.Dir, datadir.BallastFile)
 	info, err := os.Stat(ballast)
 	if err != nil || info.Size() != cfg.Ballast {
@@ -107,7 +109,7 @@ func TestBallastIsDeletedWhenTheDiskIsNearlyFull(t *testing.T) {
 func TestUnknownFreeSpaceCountsAsFull(t *testing.T) {
 	t.Parallel()
 	cfg, d := guarded(t, 1<<40, 1<<40)
-	s := openStore(t, cfg)
+	s := OpenStore(t, cfg)
 	d.fails.Store(1)
 	testkit.Eventually(t, "commits are refused", func() bool { return !s.Writable() })
 	d.fails.Store(0)
@@ -118,26 +120,26 @@ func TestOpenRefusesADiskThatIsTooFull(t *testing.T) {
 	t.Parallel()
 	const mib, total = 1 << 20, 4096 << 20
 	cfg, d := guarded(t, 512*mib, total)
-	if _, err := Open(cfg); !errors.Is(err, ErrNoSpace) {
+	if _, err := persistence.Open(cfg); !errors.Is(err, persistence.ErrNoSpace) {
 		t.Fatalf("a new store without room for the ballast: %v, want ErrNoSpace", err)
 	}
 	if names, err := os.ReadDir(cfg.Dir); err != nil || len(names) > 0 {
 		t.Errorf("the refused directory holds %v, %v", names, err)
 	}
 	d.free.Store(total)
-	s := openStore(t, cfg)
-	announce(t, s, user(contoso, 1), 1, 1)
-	closeStore(t, s)
+	s := OpenStore(t, cfg)
+	Announce(t, s, User(Contoso, 1), 1, 1)
+	CloseStore(t, s)
 
 	d.free.Store(200 * mib) // what is there can be read
-	s = openStore(t, cfg)
-	if s.Writable() || !load(t, s, user(contoso, 1)).Found {
+	s = OpenStore(t, cfg)
+	if s.Writable() || !Load(t, s, User(Contoso, 1)).Found {
 		t.Error("a store on a low disk is not read-only")
 	}
-	closeStore(t, s)
+	CloseStore(t, s)
 
 	d.free.Store(50 * mib)
-	if _, err := Open(cfg); !errors.Is(err, ErrNoSpace) {
+	if _, err := persistence.Open(cfg); !errors.Is(err, persistence.ErrNoSpace) {
 		t.Errorf("with 50 MiB: %v, want ErrNoSpace", err)
 	}
 }
@@ -146,10 +148,10 @@ func TestOpenRefusesADiskThatIsTooFull(t *testing.T) {
 func TestCloseReturnsWhenTheDirectoryIsGone(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	cfg.Fatal = func(error) {}
-	s := openStore(t, cfg)
-	if err := await(t, func(done func(error)) { s.Commit(commitOf(user(contoso, 1), 1, presence.Busy), done) }); err != nil {
+	s := OpenStore(t, cfg)
+	if err := Await(t, func(done func(error)) { s.Commit(CommitOf(User(Contoso, 1), 1, presence.Busy), done) }); err != nil {
 		t.Fatal(err)
 	}
 	dir, away := filepath.Join(cfg.Dir, datadir.BadgerDir), filepath.Join(cfg.Dir, "away")

@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"errors"
@@ -13,24 +13,26 @@ import (
 
 	"rollcall/internal/testkit"
 	"rollcall/messages"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/kv"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
 // largeUser returns a user whose presence value has nearly size bytes, made of a calendar and application sessions.
-func largeUser(n, size int) Commit {
+func largeUser(n, size int) persistence.Commit {
 	const reply = 1100
-	c := Commit{User: user(contoso, n), Version: versionAt(noon), Wake: noon.Add(time.Hour)}
+	c := persistence.Commit{User: User(Contoso, n), Version: VersionAt(Noon), Wake: Noon.Add(time.Hour)}
 	c.State = presence.State{Availability: presence.Available}
 	var calendar presence.Calendar
 	for day := 0; day < presence.MaxEntries && day < size/(reply+30); day++ {
-		start := noon.AddDate(0, 0, day).UnixMilli()
+		start := Noon.AddDate(0, 0, day).UnixMilli()
 		calendar.Entries = append(calendar.Entries, presence.Entry{
 			Kind: presence.OutOfOffice, Start: start, End: start + 1, Message: strings.Repeat("x", reply),
 		})
 	}
-	c.Elements = []presence.Element{{Key: presence.CalendarKey, Stamp: presence.Stamp{Version: versionAt(noon), Node: 7}, Value: calendar}}
+	c.Elements = []presence.Element{{Key: presence.CalendarKey, Stamp: presence.Stamp{Version: VersionAt(Noon), Node: 7}, Value: calendar}}
 	size -= messages.FromElement(c.Elements[0]).SizeVT()
 	for i := 0; size > 300; i++ {
 		c.Elements = append(c.Elements, appSession(fmt.Sprintf("%0100d", i)))
@@ -41,15 +43,9 @@ func largeUser(n, size int) Commit {
 
 func appSession(id string) presence.Element {
 	return presence.Element{
-		Key: presence.AppSessionKey(id), Stamp: presence.Stamp{Version: versionAt(noon), Node: 7}, Expires: noon.Add(time.Hour).UnixMilli(),
-		Value: presence.Session{Availability: presence.Available, Activity: presence.ActAvailable, App: true, LastActive: noon.UnixMilli()},
+		Key: presence.AppSessionKey(id), Stamp: presence.Stamp{Version: VersionAt(Noon), Node: 7}, Expires: Noon.Add(time.Hour).UnixMilli(),
+		Value: presence.Session{Availability: presence.Available, Activity: presence.ActAvailable, App: true, LastActive: Noon.UnixMilli()},
 	}
-}
-
-// small returns a small change of user n, without a feed entry.
-func small(n int) Commit {
-	e, state := session(versionAt(noon.Add(time.Minute)), presence.Busy)
-	return Commit{User: user(contoso, n), Elements: []presence.Element{e}, State: state, Version: e.Stamp.Version}
 }
 
 const atOnce = 64 // users in one message of another node
@@ -62,19 +58,19 @@ func TestManyLargeUsersChangeAtOnce(t *testing.T) {
 		"60 KB": {60 << 10, atOnce}, "the largest records": {kv.MaxValue - 1024, atOnce / 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := atNoon(t)
-			var users, changes []Commit
+			s := AtNoon(t)
+			var users, changes []persistence.Commit
 			for n := range tt.users {
-				users, changes = append(users, largeUser(n, tt.size)), append(changes, small(n))
+				users, changes = append(users, largeUser(n, tt.size)), append(changes, Small(n))
 			}
-			mergeCopies(t, s, users)
-			for i, changed := range mergeCopies(t, s, changes) {
+			MergeCopies(t, s, users)
+			for i, changed := range MergeCopies(t, s, changes) {
 				if !changed {
 					t.Errorf("user %d has not changed", i)
 				}
 			}
 			for n := range tt.users {
-				got, want := load(t, s, user(contoso, n)), len(users[n].Elements)+1
+				got, want := Load(t, s, User(Contoso, n)), len(users[n].Elements)+1
 				if len(got.Record.Elements()) != want || got.Version != changes[n].Version {
 					t.Fatalf("user %d has %d elements and version %s, want %d", n, len(got.Record.Elements()), got.Version, want)
 				}
@@ -85,8 +81,8 @@ func TestManyLargeUsersChangeAtOnce(t *testing.T) {
 
 func blocks(n int) (all []presence.Element) {
 	for i := range n {
-		key := presence.BlockKey(user(presence.TenantID{2}, i))
-		all = append(all, presence.Element{Key: key, Stamp: presence.Stamp{Version: versionAt(noon), Node: 7}, Value: presence.Block{}})
+		key := presence.BlockKey(User(presence.TenantID{2}, i))
+		all = append(all, presence.Element{Key: key, Stamp: presence.Stamp{Version: VersionAt(Noon), Node: 7}, Value: presence.Block{}})
 	}
 	return all
 }
@@ -98,24 +94,24 @@ func TestUserWithManyBlocksIsStoredInParts(t *testing.T) {
 	t.Parallel()
 	const n = 25_000
 	state := presence.State{Availability: presence.Busy}
-	c := Commit{User: user(contoso, 1), Elements: blocks(n), State: state, Version: versionAt(noon), Wake: noon.Add(time.Hour), Feed: &FeedEntry{}}
-	s, other := atNoon(t), atNoon(t)
-	commit(t, s, c)
+	c := persistence.Commit{User: User(Contoso, 1), Elements: blocks(n), State: state, Version: VersionAt(Noon), Wake: Noon.Add(time.Hour), Feed: &persistence.FeedEntry{}}
+	s, other := AtNoon(t), AtNoon(t)
+	Commit(t, s, c)
 	all, _, err := s.Copy(c.User)
 	if err != nil {
 		t.Fatal(err)
 	}
-	mergeCopies(t, other, []Commit{all})
-	if !maps.Equal(contentsOf(t, s), contentsOf(t, other)) {
+	MergeCopies(t, other, []persistence.Commit{all})
+	if !maps.Equal(ContentsOf(t, s), ContentsOf(t, other)) {
 		t.Error("another node has stored something else")
 	}
-	for _, store := range []*Store{s, other} {
-		got := load(t, store, c.User)
+	for _, store := range []*persistence.Store{s, other} {
+		got := Load(t, store, c.User)
 		if len(got.Record.Elements()) != n || got.State != state || !got.Wake.Equal(c.Wake) {
 			t.Errorf("%d blocks, %v, wakes at %s", len(got.Record.Elements()), got.State, got.Wake)
 		}
 	}
-	changes, _, err := s.Changes(contoso, Token{}, 10)
+	changes, _, err := s.Changes(Contoso, persistence.Token{}, 10)
 	if err != nil || len(changes) != 1 {
 		t.Errorf("%d changes in the feed, %v", len(changes), err)
 	}
@@ -125,51 +121,51 @@ func TestABackupOfLargeUsersIsRestored(t *testing.T) {
 	testkit.Slow(t)
 	testkit.NoRace(t)
 	t.Parallel()
-	s := atNoon(t)
-	var users []Commit
+	s := AtNoon(t)
+	var users []persistence.Commit
 	for n := range atOnce {
 		users = append(users, largeUser(n, 60<<10))
 	}
-	users = append(users, Commit{User: user(contoso, atOnce), Elements: blocks(25_000), Version: versionAt(noon)})
+	users = append(users, persistence.Commit{User: User(Contoso, atOnce), Elements: blocks(25_000), Version: VersionAt(Noon)})
 	for n := range 8 {
 		users = append(users, largeUser(atOnce+1+n, kv.MaxValue-1024))
 	}
-	mergeCopies(t, s, users)
-	backup := file(t, backedUp(t, s, only))
+	MergeCopies(t, s, users)
+	backup := File(t, BackedUp(t, s, Only))
 	dir := t.TempDir()
-	report, err := Restore(t.Context(), RestoreConfig{Dir: dir, Files: []string{backup}, Store: Config{Ballast: -1, Now: s.cfg.Now}})
+	report, err := persistence.Restore(t.Context(), persistence.RestoreConfig{Dir: dir, Files: []string{backup}, Store: persistence.Config{Ballast: -1, Now: ConfigOf(s).Now}})
 	if err != nil || report.Users != len(users) {
 		t.Fatalf("%d users, %v", report.Users, err)
 	}
-	restored := openStore(t, Config{Dir: dir, Ballast: -1, Now: s.cfg.Now})
-	wantSame(t, s, restored)
+	restored := OpenStore(t, persistence.Config{Dir: dir, Ballast: -1, Now: ConfigOf(s).Now})
+	WantSame(t, s, restored)
 }
 
 // Pruning rewrites whole values, which do not all fit into one transaction.
 func TestLargeValuesArePruned(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	var clock testClock
-	clock.set(noon)
-	cfg := testConfig(t)
-	cfg.NoSync, cfg.Now = true, clock.now
-	s := openStore(t, cfg)
+	var clock TestClock
+	clock.Set(Noon)
+	cfg := TestConfig(t)
+	cfg.NoSync, cfg.Now = true, clock.Now
+	s := OpenStore(t, cfg)
 	over := presence.Element{
-		Key: presence.CallKey("over"), Stamp: presence.Stamp{Version: versionAt(noon), Node: 7},
-		Expires: noon.Add(time.Minute).UnixMilli(), Value: presence.Call{Parties: 2},
+		Key: presence.CallKey("over"), Stamp: presence.Stamp{Version: VersionAt(Noon), Node: 7},
+		Expires: Noon.Add(time.Minute).UnixMilli(), Value: presence.Call{Parties: 2},
 	}
 	var keys [][]byte
 	for n := range 16 {
 		c := largeUser(n, presence.MaxEntries*1100)
 		c.Elements = append(c.Elements, over)
-		commit(t, s, c)
+		Commit(t, s, c)
 		keys = append(keys, kv.UserKey(kv.KindPresence, c.User, ""))
 	}
-	clock.add(48 * time.Hour)
-	s.users.Prune(keys)
-	commit(t, s, small(99)) // comes behind it
+	clock.Add(48 * time.Hour)
+	UsersOf(s).Prune(keys)
+	Commit(t, s, Small(99)) // comes behind it
 	for n := range 16 {
-		got := load(t, s, user(contoso, n))
+		got := Load(t, s, User(Contoso, n))
 		if _, there := got.Record.Get(over.Key); there || len(got.Record.Elements()) == 0 {
 			t.Errorf("user %d has %d elements, a call that was over among them: %t", n, len(got.Record.Elements()), there)
 		}
@@ -178,26 +174,26 @@ func TestLargeValuesArePruned(t *testing.T) {
 
 func TestOversizedUserDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
-	s := atNoon(t)
+	s := AtNoon(t)
 	big := largeUser(0, kv.MaxValue-1024)
-	commit(t, s, big)
-	more := Commit{User: big.User}
+	Commit(t, s, big)
+	more := persistence.Commit{User: big.User}
 	for i := range 20 {
 		more.Elements = append(more.Elements, appSession(fmt.Sprintf("more%0100d", i)))
 	}
-	err := await(t, func(done func(error)) { s.Commit(more, done) })
-	if !errors.Is(err, ErrTooBig) {
+	err := Await(t, func(done func(error)) { s.Commit(more, done) })
+	if !errors.Is(err, persistence.ErrTooBig) {
 		t.Errorf("a commit beyond the largest record: %v", err)
 	}
 	var changed []bool
-	err = await(t, func(done func(error)) {
-		s.Merge([]Commit{small(1), more, small(2)}, nil, func(c []bool, err error) { changed = c; done(err) })
+	err = Await(t, func(done func(error)) {
+		s.Merge([]persistence.Commit{Small(1), more, Small(2)}, nil, func(c []bool, err error) { changed = c; done(err) })
 	})
-	var refused Refused
-	if !errors.As(err, &refused) || len(refused) != 1 || !errors.Is(refused[1], ErrTooBig) {
+	var refused persistence.Refused
+	if !errors.As(err, &refused) || len(refused) != 1 || !errors.Is(refused[1], persistence.ErrTooBig) {
 		t.Fatalf("merged: %v", err)
 	}
-	if len(changed) != 3 || !changed[0] || changed[1] || !changed[2] || !load(t, s, user(contoso, 2)).Found {
+	if len(changed) != 3 || !changed[0] || changed[1] || !changed[2] || !Load(t, s, User(Contoso, 2)).Found {
 		t.Errorf("the others: %v", changed)
 	}
 }
@@ -207,44 +203,44 @@ func TestOversizedUserDoesNotAffectOthers(t *testing.T) {
 func TestTransactionTooBigForBadgerIsSplit(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	hold := newBlockedDisk()
-	cfg := testConfig(t)
-	cfg.NoSync, cfg.Now = true, func() time.Time { return noon }
-	cfg.faults.MemTable, cfg.faults.batch, cfg.faults.Commit = imageTable, 1<<30, hold.commit
-	s := openStore(t, cfg)
+	hold := NewBlockedDisk()
+	cfg := TestConfig(t)
+	cfg.NoSync, cfg.Now = true, func() time.Time { return Noon }
+	FaultsOf(&cfg).MemTable, FaultsOf(&cfg).Batch, FaultsOf(&cfg).Commit = ImageTable, 1<<30, hold.Commit
+	s := OpenStore(t, cfg)
 	first := make(chan error, 1)
-	s.Commit(small(999), func(err error) { first <- err })
-	receive(t, hold.entered) // all that follows is one batch
+	s.Commit(Small(999), func(err error) { first <- err })
+	Receive(t, hold.Entered) // all that follows is one batch
 	fits, huge := largeUser(0, kv.MaxValue-1024), largeUser(1, kv.MaxValue-1024)
 	huge.Elements = append(huge.Elements, blocks(800)...)
-	cs := []Commit{fits, small(0), huge, small(1), small(0), small(2)}
+	cs := []persistence.Commit{fits, Small(0), huge, Small(1), Small(0), Small(2)}
 	answers := make([]chan error, len(cs))
 	for i, c := range cs {
 		answers[i] = make(chan error, 1)
-		c.Feed = &FeedEntry{}
+		c.Feed = &persistence.FeedEntry{}
 		s.Commit(c, func(err error) { answers[i] <- err })
 	}
-	close(hold.release)
+	close(hold.Release)
 	for i := range cs {
-		if err := receive(t, answers[i]); errors.Is(err, ErrTooBig) != (i == 2) || err != nil && i != 2 {
+		if err := Receive(t, answers[i]); errors.Is(err, persistence.ErrTooBig) != (i == 2) || err != nil && i != 2 {
 			t.Errorf("commit %d: %v", i, err)
 		}
 	}
-	if got := load(t, s, user(contoso, 0)); len(got.Record.Elements()) != len(fits.Elements)+1 {
+	if got := Load(t, s, User(Contoso, 0)); len(got.Record.Elements()) != len(fits.Elements)+1 {
 		t.Errorf("user 0 has %d elements", len(got.Record.Elements()))
 	}
-	if got := load(t, s, user(contoso, 1)); len(got.Record.Elements()) != 1 {
+	if got := Load(t, s, User(Contoso, 1)); len(got.Record.Elements()) != 1 {
 		t.Errorf("user 1 has %d elements, want those of the second commit", len(got.Record.Elements()))
 	}
-	if changes, _, err := s.Changes(contoso, Token{}, 10); err != nil || len(changes) != len(cs)-1 {
+	if changes, _, err := s.Changes(Contoso, persistence.Token{}, 10); err != nil || len(changes) != len(cs)-1 {
 		t.Errorf("%d changes in the feed, %v", len(changes), err)
 	}
-	if report, err := s.Check(t.Context(), CheckConfig{}); err != nil || report.WrongDigests+report.Orphans > 0 {
+	if report, err := s.Check(t.Context(), persistence.CheckConfig{}); err != nil || report.WrongDigests+report.Orphans > 0 {
 		t.Errorf("%+v, %v", report, err)
 	}
-	closeStore(t, s)
-	cfg.faults.Commit = nil
-	if got := load(t, openStore(t, cfg), user(contoso, 0)); len(got.Record.Elements()) != len(fits.Elements)+1 {
+	CloseStore(t, s)
+	FaultsOf(&cfg).Commit = nil
+	if got := Load(t, OpenStore(t, cfg), User(Contoso, 0)); len(got.Record.Elements()) != len(fits.Elements)+1 {
 		t.Errorf("opened again, user 0 has %d elements", len(got.Record.Elements()))
 	}
 }
@@ -252,23 +248,23 @@ func TestTransactionTooBigForBadgerIsSplit(t *testing.T) {
 // The late entries are too many and too large to be resolved by one write.
 func TestManyLargeLateEntriesAreResolved(t *testing.T) {
 	t.Parallel()
-	cfg, clock := clocked(t)
+	cfg, clock := Clocked(t)
 	cfg.NoSync = true
-	s := openStore(t, cfg)
-	var entries []FeedEntry
+	s := OpenStore(t, cfg)
+	var entries []persistence.FeedEntry
 	for n := range 2 * feed.LateChunk {
-		seq := feed.Position(noon) + uint64(2*n)
-		entries = append(entries, FeedEntry{
-			Origin: uint64(n + 1), Seq: seq + 2, Prev: seq + 1, At: noon, User: user(contoso, n), Version: versionAt(noon),
+		seq := feed.Position(Noon) + uint64(2*n)
+		entries = append(entries, persistence.FeedEntry{
+			Origin: uint64(n + 1), Seq: seq + 2, Prev: seq + 1, At: Noon, User: User(Contoso, n), Version: VersionAt(Noon),
 			State: presence.State{Availability: presence.Away, OutOfOfficeMessage: strings.Repeat("x", 8000)},
 		})
 	}
-	mergeCopies(t, s, nil, entries...)
+	MergeCopies(t, s, nil, entries...)
 	clock.Add((feed.LateWait + time.Second).Milliseconds())
-	if err := s.feed.ResolveLate(); err != nil {
+	if err := FeedOf(s).ResolveLate(); err != nil {
 		t.Fatal(err)
 	}
-	if changes, _, err := s.Changes(contoso, s.FeedStart(contoso), len(entries)+1); err != nil || len(changes) != len(entries) {
+	if changes, _, err := s.Changes(Contoso, s.FeedStart(Contoso), len(entries)+1); err != nil || len(changes) != len(entries) {
 		t.Errorf("%d changes, want %d, %v", len(changes), len(entries), err)
 	}
 }
@@ -280,25 +276,25 @@ func TestSmallUsersDoNotWaitForLargeOnes(t *testing.T) {
 	const people = 60
 	var slow atomic.Bool
 	turns := make(chan struct{})
-	cfg := testConfig(t)
-	cfg.faults.largeWait = time.Nanosecond
+	cfg := TestConfig(t)
+	FaultsOf(&cfg).LargeWait = time.Nanosecond
 	cfg.NoSync = true
-	cfg.faults.Commit = func(txn *badger.Txn) error {
+	FaultsOf(&cfg).Commit = func(txn *badger.Txn) error {
 		if slow.Load() {
 			<-turns
 		}
 		return txn.Commit()
 	}
-	s := openStore(t, cfg)
+	s := OpenStore(t, cfg)
 	for n := range people {
-		commit(t, s, largeUser(n, 60<<10))
+		Commit(t, s, largeUser(n, 60<<10))
 	}
 	slow.Store(true)
 	var waiting atomic.Int64
 	change := func(n int) <-chan error {
 		done := make(chan error, 1)
 		waiting.Add(1)
-		c := commitOf(user(contoso, n), versionAt(noon)+1, presence.Busy)
+		c := CommitOf(User(Contoso, n), VersionAt(Noon)+1, presence.Busy)
 		s.Commit(c, func(err error) {
 			waiting.Add(-1)
 			done <- err
@@ -314,10 +310,10 @@ func TestSmallUsersDoNotWaitForLargeOnes(t *testing.T) {
 	for range 2 { // what was taken before it came, and its own
 		turns <- struct{}{}
 	}
-	if err := receive(t, other); err != nil || waiting.Load() < people/2 {
+	if err := Receive(t, other); err != nil || waiting.Load() < people/2 {
 		t.Errorf("it was stored with %d others still waiting: %v", waiting.Load(), err)
 	}
-	if !s.Backlogged(user(contoso, 0)) || s.Backlogged(user(contoso, people)) {
+	if !s.Backlogged(User(Contoso, 0)) || s.Backlogged(User(Contoso, people)) {
 		t.Error("who has a full calendar is to be refused, and nobody else")
 	}
 	slow.Store(false)

@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"bytes"
@@ -13,7 +13,9 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -23,26 +25,26 @@ func TestTheLogThatHasTheCommitIsSynced(t *testing.T) {
 	t.Parallel()
 	var synced atomic.Pointer[[]byte]
 	logs := map[string]bool{}
-	cfg := testConfig(t)
-	cfg.faults.Tune = func(o *badger.Options) { o.Logger = nil } // the sync depends on no log line
-	cfg.faults.SyncLog = func(f *os.File) error {
+	cfg := TestConfig(t)
+	FaultsOf(&cfg).Tune = func(o *badger.Options) { o.Logger = nil } // the sync depends on no log line
+	FaultsOf(&cfg).SyncLog = func(f *os.File) error {
 		content, err := os.ReadFile(f.Name())
 		logs[f.Name()] = true
 		synced.Store(&content)
 		return errors.Join(err, datadir.SyncData(f))
 	}
-	s := openStore(t, cfg)
+	s := OpenStore(t, cfg)
 	const size = 400 << 10
-	for i := range 5 * imageTable / size / 2 {
+	for i := range 5 * ImageTable / size / 2 {
 		mark := fmt.Sprintf("commit number %d.", i)
-		c := commitOf(user(contoso, i), 1, presence.Busy)
+		c := CommitOf(User(Contoso, i), 1, presence.Busy)
 		c.State.Location.PlaceID, c.Feed = strings.Repeat("x", size)+mark, nil
-		commit(t, s, c)
+		Commit(t, s, c)
 		if !bytes.Contains(*synced.Load(), []byte(mark)) {
 			t.Fatalf("commit %d was answered, and is not in the log that was synced last", i)
 		}
 	}
-	closeStore(t, s)
+	CloseStore(t, s)
 	if len(logs) < 3 {
 		t.Errorf("%d logs were synced, want three or more", len(logs))
 	}
@@ -50,10 +52,10 @@ func TestTheLogThatHasTheCommitIsSynced(t *testing.T) {
 
 func TestNoCommitIsAcknowledgedInADeletedLog(t *testing.T) {
 	t.Parallel()
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	cfg.Fatal = func(error) {}
-	s := openStore(t, cfg)
-	commit(t, s, commitOf(user(contoso, 1), 1, presence.Away))
+	s := OpenStore(t, cfg)
+	Commit(t, s, CommitOf(User(Contoso, 1), 1, presence.Away))
 	if err := os.Remove(filepath.Join(cfg.Dir, datadir.BadgerDir, "00001.mem")); err != nil {
 		t.Fatal(err)
 	}
@@ -64,27 +66,27 @@ func TestACommitIsNeitherReadNorAnsweredBeforeItsSync(t *testing.T) {
 	t.Parallel()
 	var hold atomic.Bool
 	syncing, outcome := make(chan struct{}), make(chan error, 1)
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	cfg.Fatal = func(error) {}
-	cfg.faults.SyncLog = func(f *os.File) error {
+	FaultsOf(&cfg).SyncLog = func(f *os.File) error {
 		if !hold.Swap(false) {
 			return datadir.SyncData(f)
 		}
 		close(syncing)
 		return <-outcome
 	}
-	s := openStore(t, cfg)
-	alice := user(contoso, 1)
-	commit(t, s, commitOf(alice, 1, presence.Away))
+	s := OpenStore(t, cfg)
+	alice := User(Contoso, 1)
+	Commit(t, s, CommitOf(alice, 1, presence.Away))
 	hold.Store(true)
 	done := make(chan error, 1)
-	s.Commit(commitOf(alice, 2, presence.Busy), func(err error) { done <- err })
-	receive(t, syncing)
-	if got := load(t, s, alice); got.Version != 1 {
+	s.Commit(CommitOf(alice, 2, presence.Busy), func(err error) { done <- err })
+	Receive(t, syncing)
+	if got := Load(t, s, alice); got.Version != 1 {
 		t.Errorf("version %d is read before its sync has ended", got.Version)
 	}
 	outcome <- errDisk
-	if err := receive(t, done); !errors.Is(err, ErrFailed) || !errors.Is(err, errDisk) {
+	if err := Receive(t, done); !errors.Is(err, persistence.ErrFailed) || !errors.Is(err, errDisk) {
 		t.Errorf("a commit whose sync has failed was answered %v", err)
 	}
 	if s.Writable() {
@@ -97,16 +99,16 @@ func TestNewStoreSyncsItsLogUnlessNoSyncIsSet(t *testing.T) {
 	t.Parallel()
 	for noSync, want := range map[bool]int32{false: 1, true: 0} {
 		var syncs atomic.Int32
-		cfg := testConfig(t)
+		cfg := TestConfig(t)
 		cfg.NoSync = noSync
-		cfg.faults.SyncLog = func(f *os.File) error {
+		FaultsOf(&cfg).SyncLog = func(f *os.File) error {
 			syncs.Add(1)
 			return datadir.SyncData(f)
 		}
-		s := openStore(t, cfg)
+		s := OpenStore(t, cfg)
 		if got := syncs.Load(); got != want {
 			t.Errorf("NoSync %v: %d syncs at the opening, want %d", noSync, got, want)
 		}
-		closeStore(t, s)
+		CloseStore(t, s)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"rollcall/panics"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/faults"
 	"rollcall/persistence/internal/feed"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/policies"
@@ -47,18 +48,7 @@ type Config struct {
 	// answered. It blocks all commits while it runs, and must not use the store.
 	FirstUser func()
 
-	faults faults
-}
-
-// faults lets tests replace the disk and shorten intervals. Zero fields keep the real behaviour.
-type faults struct {
-	badgerdb.Faults
-	statfs    func(dir string) (free, total uint64, err error)
-	every     time.Duration // replaces guardPeriod and sweepPeriod
-	batch     int           // bytes of a transaction
-	piece     time.Duration // see users.Config.ScanPiece
-	shards    int           // see feed.Config.PackShards
-	largeWait time.Duration
+	faults faults.Set
 }
 
 const (
@@ -85,8 +75,8 @@ func (c *Config) defaults() {
 	c.Retention.Age = cmp.Or(c.Retention.Age, 72*time.Hour)
 	c.Retention.Bytes = cmp.Or(c.Retention.Bytes, 1<<30)
 	c.Ballast = cmp.Or(c.Ballast, 256<<20)
-	if c.faults.statfs == nil {
-		c.faults.statfs = datadir.Statfs
+	if c.faults.Statfs == nil {
+		c.faults.Statfs = datadir.Statfs
 	}
 }
 
@@ -130,7 +120,7 @@ func (s *Store) open() (err error) {
 	if s.lock, err = datadir.Lock(cfg.Dir); err != nil {
 		return err
 	}
-	s.guard = &datadir.Guard{Dir: cfg.Dir, Ballast: cfg.Ballast, Statfs: cfg.faults.statfs, Log: cfg.Log}
+	s.guard = &datadir.Guard{Dir: cfg.Dir, Ballast: cfg.Ballast, Statfs: cfg.faults.Statfs, Log: cfg.Log}
 	id, err := datadir.Identify(cfg.Dir, cfg.Now(), s.guard)
 	if err != nil {
 		return err
@@ -160,10 +150,10 @@ func (s *Store) open() (err error) {
 func (s *Store) assemble() {
 	cfg, m := &s.cfg, s.metrics
 	// Use a sixteenth of a memtable, well below the 15 % that Badger accepts in one transaction.
-	batch := cmp.Or(cfg.faults.batch, int(cfg.faults.MemTableSize()/16))
+	batch := cmp.Or(cfg.faults.Batch, int(cfg.faults.MemTableSize()/16))
 	s.writer = writer.New(writer.Config{
 		DB: s.db, Failure: s.failure, Now: cfg.Now, Log: cfg.Log, Panics: s.panics,
-		MaxBytes: batch, LargeWait: cmp.Or(cfg.faults.largeWait, largeWait),
+		MaxBytes: batch, LargeWait: cmp.Or(cfg.faults.LargeWait, largeWait),
 		Refused: m.refused, Commits: m.commits, Failures: m.failures, BatchSizes: m.batches, BatchSeconds: m.seconds,
 	})
 	s.reader = reader.New(reader.Config{
@@ -171,11 +161,11 @@ func (s *Store) assemble() {
 		Quarantine: func(bad *kv.Unreadable, done func(error)) { s.quarantine.Add(bad, done) },
 	})
 	s.feed = feed.New(feed.Config{
-		Node: s.node, Now: cfg.Now, Reader: s.reader, Writer: s.writer, BatchBytes: batch, PackShards: cfg.faults.shards,
+		Node: s.node, Now: cfg.Now, Reader: s.reader, Writer: s.writer, BatchBytes: batch, PackShards: cfg.faults.Shards,
 	})
 	s.users = users.New(users.Config{
 		Reader: s.reader, Writer: s.writer, Feed: s.feed,
-		Failure: s.failure, Now: cfg.Now, Log: cfg.Log, Panics: s.panics, ScanPiece: cfg.faults.piece,
+		Failure: s.failure, Now: cfg.Now, Log: cfg.Log, Panics: s.panics, ScanPiece: cfg.faults.Piece,
 	})
 	s.policies = policies.Table{Reader: s.reader, Writer: s.writer}
 	s.rows = rows.Table{Reader: s.reader, Writer: s.writer}
@@ -203,7 +193,7 @@ func (s *Store) start() {
 	}
 	cfg, ctx := &s.cfg, s.closing
 	run(&s.jobs, func() {
-		repeat(ctx, cmp.Or(cfg.faults.every, guardPeriod), func() bool {
+		repeat(ctx, cmp.Or(cfg.faults.Every, guardPeriod), func() bool {
 			s.guard.Check()
 			s.db.Audit()
 			return true
@@ -211,7 +201,7 @@ func (s *Store) start() {
 	})
 	run(&s.jobs, func() {
 		if s.feed.Measure(ctx) && s.sweep() {
-			repeat(ctx, cmp.Or(cfg.faults.every, sweepPeriod), s.sweep)
+			repeat(ctx, cmp.Or(cfg.faults.Every, sweepPeriod), s.sweep)
 		}
 	})
 	run(&s.jobs, func() { repeat(ctx, users.ScanPeriod, s.users.Digests.Advance) })

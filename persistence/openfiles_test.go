@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"bufio"
@@ -15,8 +15,10 @@ import (
 	"time"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -46,14 +48,14 @@ func filesChild() bool {
 		os.Exit(1)
 	}
 	if os.Getenv(filesModeEnv) == "once" {
-		cfg.faults.Tune = filterLog(func(format string) bool {
+		FaultsOf(&cfg).Tune = filterLog(func(format string) bool {
 			if format == badgerdb.LogTable {
 				thief.strike()
 			}
 			return true
 		})
 	}
-	s, err := Open(cfg)
+	s, err := persistence.Open(cfg)
 	if err == nil {
 		err = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: filesLimit, Max: filesLimit})
 	}
@@ -65,7 +67,7 @@ func filesChild() bool {
 		go thief.run()
 		go func() {
 			for n := 0; ; n++ {
-				s.Load(filesCommit(n).User, func(Loaded, error) {})
+				s.Load(filesCommit(n).User, func(persistence.Loaded, error) {})
 				time.Sleep(100 * time.Microsecond) // paces the load
 			}
 		}()
@@ -76,7 +78,7 @@ func filesChild() bool {
 }
 
 // fill stores users until strike has run, or until Badger must have compacted.
-func (t *fileHog) fill(s *Store) {
+func (t *fileHog) fill(s *persistence.Store) {
 	answers := make(chan error, filesGroup)
 	for n := 0; n < 6*filesUsers; n += filesGroup {
 		for i := range filesGroup {
@@ -88,7 +90,7 @@ func (t *fileHog) fill(s *Store) {
 			}
 		}
 		fmt.Println("stored", n+filesGroup)
-		if s.cfg.faults.Tune == nil || s.db.Badger.Levels()[0].NumTables < s.db.Badger.Opts().NumLevelZeroTables {
+		if FaultsOf(ConfigOf(s)).Tune == nil || DatabaseOf(s).Badger.Levels()[0].NumTables < DatabaseOf(s).Badger.Opts().NumLevelZeroTables {
 			continue
 		}
 		// More commits could stall behind the compaction that is due, which waits for them.
@@ -105,8 +107,8 @@ func (t *fileHog) fill(s *Store) {
 }
 
 // filesCommit returns commit number n. Each round updates every user once, in an order that touches all tables.
-func filesCommit(n int) Commit {
-	c := commitOf(user(contoso, n*7919%filesUsers), presence.Version(n+1), presence.Busy)
+func filesCommit(n int) persistence.Commit {
+	c := CommitOf(User(Contoso, n*7919%filesUsers), presence.Version(n+1), presence.Busy)
 	c.Elements = append(c.Elements, presence.Element{
 		Key: presence.NoteKey, Stamp: presence.Stamp{Version: c.Version}, Value: presence.Note{Content: strings.Repeat("n", filesNote)},
 	})
@@ -199,13 +201,13 @@ func runOutOfFiles(t *testing.T, mode string) (stored, lost int, said string) {
 	if ended != nil && ended.ExitCode() != 1 {
 		t.Errorf("it ended with code %d, not by Fatal: %s", ended.ExitCode(), errs.String())
 	}
-	s, err := Open(crashConfig(dir))
+	s, err := persistence.Open(crashConfig(dir))
 	if err != nil {
 		t.Fatalf("it said %q and does not open again: %v", said, err)
 	}
-	defer closeStore(t, s)
+	defer CloseStore(t, s)
 	for n := max(0, stored-filesUsers); n < stored; n++ {
-		if c := filesCommit(n); load(t, s, c.User).Version < c.Version {
+		if c := filesCommit(n); Load(t, s, c.User).Version < c.Version {
 			lost++
 		}
 	}
@@ -218,7 +220,7 @@ func TestCompactionThatCannotCreateATableLosesNothing(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	stored, lost, said := runOutOfFiles(t, "once")
-	if !strings.Contains(said, ErrFailed.Error()) {
+	if !strings.Contains(said, persistence.ErrFailed.Error()) {
 		t.Errorf("the child ended with %q, want a failure of the store", said)
 	}
 	if lost > 0 || stored == 0 {

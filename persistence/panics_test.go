@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"errors"
@@ -6,8 +6,10 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"rollcall/persistence"
 	"rollcall/persistence/internal/kv"
 	"rollcall/persistence/internal/reader"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/persistence/internal/writer"
 	"rollcall/presence"
 )
@@ -19,36 +21,36 @@ func (o odd) Apply(b *writer.Batch, _ int) (int, error) { return 0, o(b) }
 
 func TestFailingWriteAffectsOnlyItsCaller(t *testing.T) {
 	t.Parallel()
-	hold := newBlockedDisk()
-	cfg := testConfig(t)
-	cfg.faults.Commit = hold.commit
-	s := openStore(t, cfg)
+	hold := NewBlockedDisk()
+	cfg := TestConfig(t)
+	FaultsOf(&cfg).Commit = hold.Commit
+	s := OpenStore(t, cfg)
 	first := make(chan error, 1)
-	s.Commit(small(9), func(err error) { first <- err })
-	receive(t, hold.entered) // all that follows is one batch
+	s.Commit(Small(9), func(err error) { first <- err })
+	Receive(t, hold.Entered) // all that follows is one batch
 	halfway := func(b *writer.Batch) error {
-		return errors.Join(b.Txn.Set(kv.UserKey(kv.KindPresence, user(contoso, 5), ""), []byte("half")), errors.New("odd"))
+		return errors.Join(b.Txn.Set(kv.UserKey(kv.KindPresence, User(Contoso, 5), ""), []byte("half")), errors.New("odd"))
 	}
 	steps := []writer.Step{odd(func(*writer.Batch) error { panic("odd") }), odd(halfway), odd(func(b *writer.Batch) error { return b.Txn.Delete(nil) })}
 	answers := make(chan error, len(steps))
 	stored := make(chan error, len(steps))
 	for i, one := range steps {
-		s.writer.Add(&writer.Write{Step: one, Done: func(err error) { answers <- err }})
-		s.Commit(small(i), func(err error) { stored <- err })
+		WriterOf(s).Add(&writer.Write{Step: one, Done: func(err error) { answers <- err }})
+		s.Commit(Small(i), func(err error) { stored <- err })
 	}
-	close(hold.release)
+	close(hold.Release)
 	for i := range steps {
-		if err := receive(t, answers); err == nil || errors.Is(err, ErrFailed) {
+		if err := Receive(t, answers); err == nil || errors.Is(err, persistence.ErrFailed) {
 			t.Errorf("an odd write was answered with %v", err)
 		}
-		if err := receive(t, stored); err != nil {
+		if err := Receive(t, stored); err != nil {
 			t.Errorf("a right one with %v", err)
 		}
-		if !load(t, s, user(contoso, i)).Found {
+		if !Load(t, s, User(Contoso, i)).Found {
 			t.Errorf("user %d is not stored", i)
 		}
 	}
-	if load(t, s, user(contoso, 5)).Found || !s.Writable() {
+	if Load(t, s, User(Contoso, 5)).Found || !s.Writable() {
 		t.Error("half of an odd write is stored, or the store has ended")
 	}
 }
@@ -56,45 +58,45 @@ func TestFailingWriteAffectsOnlyItsCaller(t *testing.T) {
 // A panic in a read becomes that read's error. A value that was being read is checked again, not quarantined blindly.
 func TestPanickingReadAffectsOnlyItsCaller(t *testing.T) {
 	t.Parallel()
-	s := atNoon(t)
-	commit(t, s, small(1))
-	err := s.reader.View(func(*badger.Txn) error { panic("odd") })
+	s := AtNoon(t)
+	Commit(t, s, Small(1))
+	err := ReaderOf(s).View(func(*badger.Txn) error { panic("odd") })
 	if !errors.Is(err, kv.ErrPanic) {
 		t.Errorf("a panic gave %v", err)
 	}
-	err = s.reader.View(func(txn *badger.Txn) error {
-		return s.reader.Scan(txn, []byte{byte(kv.KindPresence)}, func(_, _ []byte) error { panic("odd") })
+	err = ReaderOf(s).View(func(txn *badger.Txn) error {
+		return ReaderOf(s).Scan(txn, []byte{byte(kv.KindPresence)}, func(_, _ []byte) error { panic("odd") })
 	})
 	if err != nil {
 		t.Errorf("a panic over one value gave %v", err)
 	}
-	commit(t, s, small(2)) // comes behind the look
-	if !load(t, s, user(contoso, 1)).Found {
+	Commit(t, s, Small(2)) // comes behind the look
+	if !Load(t, s, User(Contoso, 1)).Found {
 		t.Error("a sound value was put aside")
 	}
 }
 
 func TestBadgerReadErrorFailsTheStore(t *testing.T) {
 	t.Parallel()
-	for name, op := range map[string]func(s *Store){
-		"a read": func(s *Store) { _ = s.reader.View(func(*badger.Txn) error { return kv.ErrBadger }) },
-		"a write": func(s *Store) {
-			_ = await(t, func(done func(error)) {
-				s.writer.Add(&writer.Write{Step: odd(func(*writer.Batch) error { return kv.ErrBadger }), Done: done})
+	for name, op := range map[string]func(s *persistence.Store){
+		"a read": func(s *persistence.Store) { _ = ReaderOf(s).View(func(*badger.Txn) error { return kv.ErrBadger }) },
+		"a write": func(s *persistence.Store) {
+			_ = Await(t, func(done func(error)) {
+				WriterOf(s).Add(&writer.Write{Step: odd(func(*writer.Batch) error { return kv.ErrBadger }), Done: done})
 			})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fatal := make(chan error, 2)
-			cfg := testConfig(t)
+			cfg := TestConfig(t)
 			cfg.Fatal = func(err error) { fatal <- err }
-			s := openStore(t, cfg)
+			s := OpenStore(t, cfg)
 			op(s)
-			if err := receive(t, fatal); !errors.Is(err, kv.ErrBadger) || s.Writable() {
+			if err := Receive(t, fatal); !errors.Is(err, kv.ErrBadger) || s.Writable() {
 				t.Errorf("fatal got %v, writable %t", err, s.Writable())
 			}
-			err := await(t, func(done func(error)) { s.Load(presence.UserID{}, func(_ Loaded, err error) { done(err) }) })
-			if !errors.Is(err, ErrFailed) {
+			err := Await(t, func(done func(error)) { s.Load(presence.UserID{}, func(_ persistence.Loaded, err error) { done(err) }) })
+			if !errors.Is(err, persistence.ErrFailed) {
 				t.Errorf("a later load: %v", err)
 			}
 		})
@@ -103,17 +105,17 @@ func TestBadgerReadErrorFailsTheStore(t *testing.T) {
 
 func TestPanickingCallbackAffectsOnlyItsCaller(t *testing.T) {
 	t.Parallel()
-	s := atNoon(t)
+	s := AtNoon(t)
 	odd := func(error) { panic("odd") }
-	s.Commit(small(1), odd)
-	s.Load(user(contoso, 1), func(Loaded, error) { panic("odd") })
-	s.Merge([]Commit{small(2)}, nil, func([]bool, error) { panic("odd") })
-	commit(t, s, small(3))
+	s.Commit(Small(1), odd)
+	s.Load(User(Contoso, 1), func(persistence.Loaded, error) { panic("odd") })
+	s.Merge([]persistence.Commit{Small(2)}, nil, func([]bool, error) { panic("odd") })
+	Commit(t, s, Small(3))
 	for range reader.Goroutines + 1 {
-		s.Load(user(contoso, 1), func(Loaded, error) { panic("odd") })
+		s.Load(User(Contoso, 1), func(persistence.Loaded, error) { panic("odd") })
 	}
 	for i := range 3 {
-		if !load(t, s, user(contoso, i+1)).Found {
+		if !Load(t, s, User(Contoso, i+1)).Found {
 			t.Errorf("user %d is not stored", i+1)
 		}
 	}
@@ -126,26 +128,26 @@ func TestPanickingCallbackAffectsOnlyItsCaller(t *testing.T) {
 func TestPanicDuringACommitFailsTheStore(t *testing.T) {
 	t.Parallel()
 	fatal := make(chan error, 2)
-	hold := newBlockedDisk()
-	cfg := testConfig(t)
+	hold := NewBlockedDisk()
+	cfg := TestConfig(t)
 	cfg.Fatal = func(err error) { fatal <- err }
-	cfg.faults.Commit = func(*badger.Txn) error {
-		hold.entered <- struct{}{}
-		<-hold.release
+	FaultsOf(&cfg).Commit = func(*badger.Txn) error {
+		hold.Entered <- struct{}{}
+		<-hold.Release
 		panic("odd")
 	}
-	s := openStore(t, cfg)
+	s := OpenStore(t, cfg)
 	answers := make(chan error, 3)
-	s.Commit(small(1), func(err error) { answers <- err })
-	receive(t, hold.entered)
-	s.Commit(small(2), func(err error) { answers <- err })
-	close(hold.release)
-	if err := receive(t, fatal); !errors.Is(err, ErrFailed) {
+	s.Commit(Small(1), func(err error) { answers <- err })
+	Receive(t, hold.Entered)
+	s.Commit(Small(2), func(err error) { answers <- err })
+	close(hold.Release)
+	if err := Receive(t, fatal); !errors.Is(err, persistence.ErrFailed) {
 		t.Errorf("ended with %v", err)
 	}
-	s.Commit(small(3), func(err error) { answers <- err })
+	s.Commit(Small(3), func(err error) { answers <- err })
 	for range 3 {
-		if err := receive(t, answers); !errors.Is(err, ErrFailed) {
+		if err := Receive(t, answers); !errors.Is(err, persistence.ErrFailed) {
 			t.Errorf("answered %v", err)
 		}
 	}

@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"bytes"
@@ -15,34 +15,36 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/datadir"
 	"rollcall/persistence/internal/kv"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/persistence/internal/writer"
 	"rollcall/presence"
 )
 
 // secretive returns a commit whose keys, note and state have the word "secret", and the marker that erases it.
-func secretive(u presence.UserID) (c Commit, marker presence.Element) {
+func secretive(u presence.UserID) (c persistence.Commit, marker presence.Element) {
 	v := new(presence.Clock).Next(time.Now())
 	at, note := presence.Stamp{Version: v, Node: 1}, presence.Note{Content: "secret note"}
-	return Commit{User: u, Version: v, State: presence.State{Note: note}, Feed: &FeedEntry{}, Elements: []presence.Element{
+	return persistence.Commit{User: u, Version: v, State: presence.State{Note: note}, Feed: &persistence.FeedEntry{}, Elements: []presence.Element{
 		{Key: presence.NoteKey, Stamp: at, Value: note},
 		{Key: presence.CallKey("secret-call"), Stamp: at, Value: presence.Call{Parties: 2}},
 		{Key: presence.WatchKey("secret-laptop"), Stamp: at, Value: presence.NewWatch([]presence.UserID{u})},
 	}}, presence.Element{Key: presence.ErasedKey, Stamp: presence.Stamp{Version: v + 1, Node: 1}}
 }
 
-func mergeOne(t *testing.T, s *Store, c Commit) {
+func mergeOne(t *testing.T, s *persistence.Store, c persistence.Commit) {
 	t.Helper()
 	c.Feed = nil
-	if err := await(t, func(done func(error)) { s.Merge([]Commit{c}, nil, func(_ []bool, err error) { done(err) }) }); err != nil {
+	if err := Await(t, func(done func(error)) { s.Merge([]persistence.Commit{c}, nil, func(_ []bool, err error) { done(err) }) }); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func hasSecret(t *testing.T, s *Store) bool {
+func hasSecret(t *testing.T, s *persistence.Store) bool {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(s.cfg.Dir, datadir.BadgerDir, "*"))
+	names, err := filepath.Glob(filepath.Join(ConfigOf(s).Dir, datadir.BadgerDir, "*"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,19 +57,19 @@ func hasSecret(t *testing.T, s *Store) bool {
 // A final marker gives the same user and digest whether the old data arrives before it, after it, or never.
 func TestFinalErasureInAnyOrder(t *testing.T) {
 	t.Parallel()
-	u := user(presence.TenantID{1}, 1)
+	u := User(presence.TenantID{1}, 1)
 	old, marker := secretive(u)
-	erase := Commit{User: u, Version: old.Version + 2, Elements: []presence.Element{FinalErasure(marker), {Key: presence.NoteKey, Stamp: marker.Stamp}}}
+	erase := persistence.Commit{User: u, Version: old.Version + 2, Elements: []presence.Element{persistence.FinalErasure(marker), {Key: presence.NoteKey, Stamp: marker.Stamp}}}
 	var roots []uint64
-	for _, order := range [][]Commit{{erase}, {old, erase}, {erase, old}, {old, erase, old}} {
-		s := openStore(t, testConfig(t))
+	for _, order := range [][]persistence.Commit{{erase}, {old, erase}, {erase, old}, {old, erase, old}} {
+		s := OpenStore(t, TestConfig(t))
 		for _, c := range order {
 			mergeOne(t, s, c)
 		}
 		if c, _, err := s.Copy(u); err != nil || !slices.Equal(c.Elements, erase.Elements) || c.State.Note.Content != "" {
 			t.Errorf("after %d merges the store has %+v, %v", len(order), c, err)
 		}
-		roots = append(roots, allRoots(t, s)[u.Shard()])
+		roots = append(roots, AllRoots(t, s)[u.Shard()])
 	}
 	if len(slices.Compact(roots)) != 1 {
 		t.Errorf("the digests differ: %x", roots)
@@ -77,11 +79,11 @@ func TestFinalErasureInAnyOrder(t *testing.T) {
 // A replica of an earlier release keeps the keys that a final marker drops. Both must end with the same elements.
 func TestFinalErasureIsReopenedBesideAnOlderReplica(t *testing.T) {
 	t.Parallel()
-	s, u := openStore(t, testConfig(t)), user(presence.TenantID{1}, 1)
+	s, u := OpenStore(t, TestConfig(t)), User(presence.TenantID{1}, 1)
 	old, marker := secretive(u)
 	s.SetOlderReplicas(true)
-	mergeOne(t, s, Commit{User: u, Version: old.Version + 2, Elements: []presence.Element{FinalErasure(marker), {Key: presence.NoteKey, Stamp: marker.Stamp}}})
-	if c := copyIn(t, s, u); c.Elements[0] != FinalErasure(marker) {
+	mergeOne(t, s, persistence.Commit{User: u, Version: old.Version + 2, Elements: []presence.Element{persistence.FinalErasure(marker), {Key: presence.NoteKey, Stamp: marker.Stamp}}})
+	if c := CopyIn(t, s, u); c.Elements[0] != persistence.FinalErasure(marker) {
 		t.Errorf("although it drops no key, the marker has become %+v", c.Elements[0])
 	}
 	marker.Stamp.Version++
@@ -91,34 +93,34 @@ func TestFinalErasureIsReopenedBesideAnOlderReplica(t *testing.T) {
 	}
 	for range 2 {
 		mergeOne(t, s, old)
-		if c := copyIn(t, s, u); !slices.Equal(c.Elements, want) || c.State.Note.Content != "" {
+		if c := CopyIn(t, s, u); !slices.Equal(c.Elements, want) || c.State.Note.Content != "" {
 			t.Errorf("the store has %+v, want %+v", c, want)
 		}
 	}
-	testkit.Must(t, s.Purge(t.Context(), map[presence.UserID]presence.Element{u: FinalErasure(marker)}))
+	testkit.Must(t, s.Purge(t.Context(), map[presence.UserID]presence.Element{u: persistence.FinalErasure(marker)}))
 	if hasSecret(t, s) {
-		t.Errorf("after a purge the files have the keys of %+v", copyIn(t, s, u))
+		t.Errorf("after a purge the files have the keys of %+v", CopyIn(t, s, u))
 	}
 }
 
 // Beside an earlier release the store keeps the keys, so that digests agree. Backups and the feed have nothing anyway.
 func TestErasureThatIsNotFinal(t *testing.T) {
 	t.Parallel()
-	s, u := openStore(t, testConfig(t)), user(presence.TenantID{1}, 1)
+	s, u := OpenStore(t, TestConfig(t)), User(presence.TenantID{1}, 1)
 	old, marker := secretive(u)
-	commit(t, s, old)
-	mergeOne(t, s, Commit{User: u, Elements: []presence.Element{marker}})
+	Commit(t, s, old)
+	mergeOne(t, s, persistence.Commit{User: u, Elements: []presence.Element{marker}})
 	if c, _, err := s.Copy(u); err != nil || len(c.Elements) != 4 {
 		t.Errorf("the store has %+v, %v", c, err)
 	}
 	var backup strings.Builder
-	if _, err := s.Backup(t.Context(), &backup, BackupHead{Part: 1, Of: 1}, nil); err != nil || strings.Contains(backup.String(), "secret") {
+	if _, err := s.Backup(t.Context(), &backup, persistence.BackupHead{Part: 1, Of: 1}, nil); err != nil || strings.Contains(backup.String(), "secret") {
 		t.Errorf("the backup is %q, %v", backup.String(), err)
 	}
-	if changes, next, err := s.Changes(u.Tenant, Token{}, 10); err != nil || len(changes) != 0 || seqOf(next) != seqOf(s.FeedEnd(u.Tenant)) {
+	if changes, next, err := s.Changes(u.Tenant, persistence.Token{}, 10); err != nil || len(changes) != 0 || SeqOf(next) != SeqOf(s.FeedEnd(u.Tenant)) {
 		t.Errorf("the feed has %+v, %v", changes, err)
 	}
-	allRoots(t, s)
+	AllRoots(t, s)
 	part, err := s.Differing(u.Shard(), nil, presence.UserID{}, nil, 1<<20)
 	if err != nil || len(part.Feed) != 1 || part.Feed[0].State.Note.Content != "" {
 		t.Errorf("another node gets the feed entries %+v, %v", part.Feed, err)
@@ -134,29 +136,29 @@ func (r setRaw) Apply(b *writer.Batch, _ int) (int, error) { return 0, b.Txn.Set
 func TestPurgeOfAStoreInUse(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	cfg := testConfig(t)
-	cfg.NoSync, cfg.faults.MemTable = true, 4*mib
-	cfg.faults.Tune = func(o *badger.Options) { o.BaseLevelSize, o.BaseTableSize, o.NumLevelZeroTables = 64<<10, 32<<10, 2 }
-	s, u := openStore(t, cfg), user(presence.TenantID{1}, 0)
+	cfg := TestConfig(t)
+	cfg.NoSync, FaultsOf(&cfg).MemTable = true, 4*mib
+	FaultsOf(&cfg).Tune = func(o *badger.Options) { o.BaseLevelSize, o.BaseTableSize, o.NumLevelZeroTables = 64<<10, 32<<10, 2 }
+	s, u := OpenStore(t, cfg), User(presence.TenantID{1}, 0)
 	old, marker := secretive(u)
-	commit(t, s, old)
+	Commit(t, s, old)
 	aside := slices.Concat([]byte{byte(kv.KindQuarantined), 127, 0, 0, 0, 0, 0, 0, 0}, kv.UserKey(kv.KindPresence, u, ""))
-	if err := s.writer.Await(setRaw{aside, []byte("damaged secret")}); err != nil {
+	if err := WriterOf(s).Await(setRaw{aside, []byte("damaged secret")}); err != nil {
 		t.Fatal(err)
 	}
 	users := 0
 	more := func(n int) {
 		for range n {
 			users++
-			commit(t, s, commitOf(user(u.Tenant, users), 1, presence.Busy))
+			Commit(t, s, CommitOf(User(u.Tenant, users), 1, presence.Busy))
 		}
 	}
 	more(2000)
 	if err := s.Purge(t.Context(), nil); err != nil || !hasSecret(t, s) {
 		t.Fatalf("a purge without erasures: %v, or it has removed the text", err)
 	}
-	markers := map[presence.UserID]presence.Element{u: FinalErasure(marker)}
-	if err := s.db.Read(func(*badger.Txn) error {
+	markers := map[presence.UserID]presence.Element{u: persistence.FinalErasure(marker)}
+	if err := DatabaseOf(s).Read(func(*badger.Txn) error {
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		defer cancel()
 		return s.Purge(ctx, markers)
@@ -169,20 +171,20 @@ func TestPurgeOfAStoreInUse(t *testing.T) {
 	if err := <-purged; err != nil || hasSecret(t, s) {
 		t.Fatalf("the purge: %v, or the files still have the text", err)
 	}
-	closeStore(t, s)
-	s = openStore(t, cfg)
-	if r, err := s.Check(t.Context(), CheckConfig{}); err != nil || r.Users != users || r.Erased != 1 {
+	CloseStore(t, s)
+	s = OpenStore(t, cfg)
+	if r, err := s.Check(t.Context(), persistence.CheckConfig{}); err != nil || r.Users != users || r.Erased != 1 {
 		t.Errorf("want %d users and one erased: %+v, %v", users, r, err)
 	}
 }
 
 func TestPurgeRefusesWithoutRoom(t *testing.T) {
 	t.Parallel()
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	var used atomic.Uint64
-	cfg.faults.statfs = func(string) (free, total uint64, err error) { return 4096*mib - used.Load(), 4096 * mib, nil }
-	s := openStore(t, cfg)
-	used.Store(4096*mib - s.guard.Limit() - mib)
+	FaultsOf(&cfg).Statfs = func(string) (free, total uint64, err error) { return 4096*mib - used.Load(), 4096 * mib, nil }
+	s := OpenStore(t, cfg)
+	used.Store(4096*mib - GuardOf(s).Limit() - mib)
 	if err := s.Purge(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "too full") {
 		t.Errorf("got %v", err)
 	}

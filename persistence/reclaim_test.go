@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"io/fs"
@@ -8,16 +8,18 @@ import (
 	"time"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/badgerdb"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 )
 
 const mib = 1 << 20
 
 // used returns the disk space of the store's tables.
-func used(t *testing.T, s *Store) (n int64) {
+func used(t *testing.T, s *persistence.Store) (n int64) {
 	t.Helper()
-	err := filepath.WalkDir(filepath.Join(s.cfg.Dir, datadir.BadgerDir), func(name string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(filepath.Join(ConfigOf(s).Dir, datadir.BadgerDir), func(name string, _ fs.DirEntry, err error) error {
 		var st syscall.Stat_t
 		if err == nil && filepath.Ext(name) == ".sst" && syscall.Stat(name, &st) == nil {
 			n += st.Blocks * 512
@@ -30,7 +32,7 @@ func used(t *testing.T, s *Store) (n int64) {
 	return n
 }
 
-func storeUsers(t *testing.T, s *Store, users int) {
+func storeUsers(t *testing.T, s *persistence.Store, users int) {
 	t.Helper()
 	answers := make(chan error, filesGroup)
 	for n := 0; n < users; n += filesGroup {
@@ -38,13 +40,13 @@ func storeUsers(t *testing.T, s *Store, users int) {
 			s.Commit(filesCommit(n+i), func(err error) { answers <- err })
 		}
 		for range filesGroup {
-			if err := receive(t, answers); err != nil {
+			if err := Receive(t, answers); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	testkit.Eventually(t, "every full log is a table", func() bool {
-		logs, err := filepath.Glob(filepath.Join(s.cfg.Dir, datadir.BadgerDir, "*.mem"))
+		logs, err := filepath.Glob(filepath.Join(ConfigOf(s).Dir, datadir.BadgerDir, "*.mem"))
 		return err == nil && len(logs) == 1
 	})
 }
@@ -57,14 +59,14 @@ func TestDeletedDataIsReclaimedOnALowDisk(t *testing.T) {
 	cfg, d := guarded(t, 4096*mib, 4096*mib)
 	cfg.Ballast = -1
 	cfg.NoSync = true
-	cfg.Retention = Retention{Age: time.Nanosecond}
-	cfg.faults.every = 20 * time.Millisecond
-	cfg.faults.Reclaim = 10 * time.Millisecond
-	s := openStore(t, cfg)
+	cfg.Retention = persistence.Retention{Age: time.Nanosecond}
+	FaultsOf(&cfg).Every = 20 * time.Millisecond
+	FaultsOf(&cfg).Reclaim = 10 * time.Millisecond
+	s := OpenStore(t, cfg)
 	storeUsers(t, s, users)
 	before := used(t, s)
-	for shard, sum := range allRoots(t, s) {
-		if shard%10 != 0 && !drop(t, s, shard, sum) {
+	for shard, sum := range AllRoots(t, s) {
+		if shard%10 != 0 && !Drop(t, s, shard, sum) {
 			t.Fatalf("shard %d was not dropped", shard)
 		}
 	}
@@ -76,12 +78,12 @@ func TestDeletedDataIsReclaimedOnALowDisk(t *testing.T) {
 	t.Logf("tables had %.1f MiB, and have %.1f", float64(before)/mib, float64(used(t, s))/mib)
 	for n := range users {
 		c := filesCommit(n)
-		if kept := c.User.Shard()%10 == 0; n%7 == 0 && load(t, s, c.User).Found != kept {
+		if kept := c.User.Shard()%10 == 0; n%7 == 0 && Load(t, s, c.User).Found != kept {
 			t.Fatalf("user %d, who is to be kept: %t", n, kept)
 		}
 	}
-	closeStore(t, s)
-	if got := openStore(t, cfg); got.Node() != s.Node() {
+	CloseStore(t, s)
+	if got := OpenStore(t, cfg); got.Node() != s.Node() {
 		t.Error("another store")
 	}
 }
@@ -94,15 +96,15 @@ func TestCompactionStopsWhenThereIsSpace(t *testing.T) {
 	cfg, d := guarded(t, 4096*mib, 4096*mib)
 	cfg.Ballast = -1
 	cfg.NoSync = true
-	cfg.faults.every = 20 * time.Millisecond
-	s := openStore(t, cfg)
+	FaultsOf(&cfg).Every = 20 * time.Millisecond
+	s := OpenStore(t, cfg)
 	storeUsers(t, s, filesUsers/2)
-	s.db.Flatten(s.writer.Pad)
-	if n := s.db.Badger.Levels()[0].NumTables; n == 0 {
+	DatabaseOf(s).Flatten(WriterOf(s).Pad)
+	if n := DatabaseOf(s).Badger.Levels()[0].NumTables; n == 0 {
 		t.Errorf("the first level was compacted: does Badger say something else than %q?", badgerdb.LogFlatten)
 	}
 	d.free.Store(400 * mib)
 	testkit.Eventually(t, "space is low", func() bool { return !s.Writable() })
-	s.db.Flatten(s.writer.Pad) // what was begun and stopped keeps nothing from the next
-	closeStore(t, s)
+	DatabaseOf(s).Flatten(WriterOf(s).Pad) // what was begun and stopped keeps nothing from the next
+	CloseStore(t, s)
 }

@@ -1,6 +1,6 @@
 //go:build integration
 
-package persistence
+package persistence_test
 
 import (
 	"errors"
@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/datadir"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/presence"
 )
 
@@ -103,19 +105,19 @@ func TestFullFileSystemDoesNotKillTheProcess(t *testing.T) {
 			t.Errorf("umount: %s", out)
 		}
 	})
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	cfg.Dir = filepath.Join(mount, "data")
 	cfg.Ballast = 64 << 20
-	cfg.faults.every = 5 * time.Millisecond
-	s := openStore(t, cfg)
-	defer closeStore(t, s) // before the umount
+	FaultsOf(&cfg).Every = 5 * time.Millisecond
+	s := OpenStore(t, cfg)
+	defer CloseStore(t, s) // before the umount
 	filler := filepath.Join(mount, "filler")
 	if err := datadir.Allocate(filler, 330<<20); err != nil {
 		t.Fatal(err)
 	}
 	refused := func() bool {
-		err := await(t, func(done func(error)) { s.Commit(commitOf(user(contoso, 1), 1, presence.Busy), done) })
-		if err != nil && !errors.Is(err, ErrStorageLow) {
+		err := Await(t, func(done func(error)) { s.Commit(CommitOf(User(Contoso, 1), 1, presence.Busy), done) })
+		if err != nil && !errors.Is(err, persistence.ErrStorageLow) {
 			t.Fatalf("commit: %v", err)
 		}
 		return err != nil
@@ -140,11 +142,11 @@ func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
 		testkit.LeaveOut(t, "only root can give files away")
 	}
 	const nobody = 65534
-	cfg := testConfig(t)
+	cfg := TestConfig(t)
 	if err := os.Chown(cfg.Dir, nobody, nobody); err != nil {
 		t.Fatal(err)
 	}
-	s := openStore(t, cfg)
+	s := OpenStore(t, cfg)
 	wantOwner := func(when, dir string) {
 		t.Helper()
 		err := filepath.WalkDir(dir, func(name string, _ fs.DirEntry, err error) error {
@@ -162,15 +164,15 @@ func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
 		}
 	}
 	wantOwner("open", cfg.Dir)
-	commit(t, s, commitOf(user(contoso, 1), 1, presence.Busy))
-	backup := file(t, backedUp(t, s, BackupHead{Part: 1, Of: 1}))
-	closeStore(t, s)
+	Commit(t, s, CommitOf(User(Contoso, 1), 1, presence.Busy))
+	backup := File(t, BackedUp(t, s, persistence.BackupHead{Part: 1, Of: 1}))
+	CloseStore(t, s)
 	wantOwner("closed", cfg.Dir)
 	empty := t.TempDir()
 	if err := os.Chown(empty, nobody, nobody); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Restore(t.Context(), RestoreConfig{Dir: empty, Files: []string{backup}, Store: Config{Ballast: -1}}); err != nil {
+	if _, err := persistence.Restore(t.Context(), persistence.RestoreConfig{Dir: empty, Files: []string{backup}, Store: persistence.Config{Ballast: -1}}); err != nil {
 		t.Fatal(err)
 	}
 	wantOwner("restored", empty)

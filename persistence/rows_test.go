@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"bytes"
@@ -11,7 +11,9 @@ import (
 
 	"rollcall/internal/testkit"
 	"rollcall/messages"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/kv"
+	. "rollcall/persistence/internal/storekit"
 )
 
 // manyRows returns rows that take three transactions. The first has an attachment.
@@ -23,7 +25,7 @@ func manyRows(version uint64) (list []*messages.Row) {
 	return list
 }
 
-func countRows(t *testing.T, s *Store) (n int) {
+func countRows(t *testing.T, s *persistence.Store) (n int) {
 	t.Helper()
 	if err := s.Rows([]byte("d"), func(*messages.Row) error { n++; return nil }); err != nil {
 		t.Fatal(err)
@@ -33,7 +35,7 @@ func countRows(t *testing.T, s *Store) (n int) {
 
 func TestTheNewestRowWins(t *testing.T) {
 	t.Parallel()
-	s, key := openStore(t, testConfig(t)), []byte("k")
+	s, key := OpenStore(t, TestConfig(t)), []byte("k")
 	for i, step := range []struct {
 		write            func(*messages.Row, func(error))
 		version, origin  uint64
@@ -48,11 +50,11 @@ func TestTheNewestRowWins(t *testing.T) {
 		{s.DeleteRow, 4, 1, "", ""},
 	} {
 		row := &messages.Row{Key: key, Version: step.version, Origin: step.origin, Attachment: []byte(step.attachment)}
-		if err := await(t, func(done func(error)) { step.write(row, done) }); err != nil {
+		if err := Await(t, func(done func(error)) { step.write(row, done) }); err != nil {
 			t.Fatal(err)
 		}
 		got, err := s.Row(key)
-		if stored := len(keysWith(t, s, []byte(kv.AttachmentPrefix)...)); err != nil || string(got.GetAttachment()) != step.want || stored != len(step.want) {
+		if stored := len(KeysWith(t, s, []byte(kv.AttachmentPrefix)...)); err != nil || string(got.GetAttachment()) != step.want || stored != len(step.want) {
 			t.Errorf("step %d: %v and %d attachments, %v", i, got, stored, err)
 		}
 	}
@@ -66,26 +68,26 @@ func TestRowsAreAllOrNothingAcrossACrash(t *testing.T) {
 	for failAt := int64(1); ; failAt++ {
 		var left atomic.Int64
 		left.Store(1 << 30)
-		cfg := testConfig(t)
+		cfg := TestConfig(t)
 		cfg.NoSync = true
 		failing := cfg
 		failing.Fatal = func(error) {}
-		failing.faults.Commit = func(txn *badger.Txn) error {
+		FaultsOf(&failing).Commit = func(txn *badger.Txn) error {
 			if left.Add(-1) <= 0 {
 				return errors.New("the disk is gone")
 			}
 			return txn.Commit()
 		}
-		s := openStore(t, failing)
+		s := OpenStore(t, failing)
 		left.Store(failAt)
 		_, err := s.PutRows(manyRows(1))
 		_ = s.Close() // reports the failure again
-		s = openStore(t, cfg)
-		n, journal := countRows(t, s), keysWith(t, s, []byte(kv.JournalPrefix)...)
+		s = OpenStore(t, cfg)
+		n, journal := countRows(t, s), KeysWith(t, s, []byte(kv.JournalPrefix)...)
 		if n != 30 && (n != 0 || err == nil) || len(journal) > 0 {
 			t.Fatalf("after a failure of transaction %d: %d rows and %d keys of the journal, %v", failAt, n, len(journal), err)
 		}
-		closeStore(t, s)
+		CloseStore(t, s)
 		if err == nil {
 			break
 		}
@@ -98,22 +100,22 @@ func TestRowsAreAllOrNothingAcrossACrash(t *testing.T) {
 
 func TestABackupHasAllOfAWriteThatIsUnderWay(t *testing.T) {
 	t.Parallel()
-	var s *Store
+	var s *persistence.Store
 	var backup []byte
 	var writing atomic.Bool
-	cfg := testConfig(t)
-	cfg.faults.Commit = func(txn *badger.Txn) error {
+	cfg := TestConfig(t)
+	FaultsOf(&cfg).Commit = func(txn *badger.Txn) error {
 		if writing.Load() && backup == nil && countRows(t, s) > 0 {
-			backup = backedUp(t, s, only)
+			backup = BackedUp(t, s, Only)
 		}
 		return txn.Commit()
 	}
-	s = openStore(t, cfg)
+	s = OpenStore(t, cfg)
 	writing.Store(true)
 	if _, err := s.PutRows(manyRows(1)); err != nil {
 		t.Fatal(err)
 	}
-	restored, report := restoredTo(t, file(t, backup))
+	restored, report := RestoredTo(t, File(t, backup))
 	first, err := restored.Row([]byte("d00"))
 	if report.Check.Rows != 30 || report.Policies != 0 || string(first.GetAttachment()) != "attached" {
 		t.Errorf("restored: %+v, %v", report, err)
@@ -123,12 +125,12 @@ func TestABackupHasAllOfAWriteThatIsUnderWay(t *testing.T) {
 func TestADamagedRowCanBeFetchedAgain(t *testing.T) {
 	t.Parallel()
 	for _, prefix := range []string{kv.RowPrefix, kv.AttachmentPrefix} {
-		s, rows := openStore(t, testConfig(t)), manyRows(1)[:2]
+		s, rows := OpenStore(t, TestConfig(t)), manyRows(1)[:2]
 		if _, err := s.PutRows(rows); err != nil {
 			t.Fatal(err)
 		}
-		replaceValue(t, s, []byte(prefix+"d00"), func(v []byte) []byte { return bytes.Repeat(v, 2) })
-		if report, err := s.Check(t.Context(), CheckConfig{}); err != nil || report.Aside != 1 {
+		ReplaceValue(t, s, []byte(prefix+"d00"), func(v []byte) []byte { return bytes.Repeat(v, 2) })
+		if report, err := s.Check(t.Context(), persistence.CheckConfig{}); err != nil || report.Aside != 1 {
 			t.Errorf("%s: the check finds %+v, %v", prefix, report, err)
 		}
 		if row, err := s.Row(rows[0].Key); row != nil || err != nil {

@@ -1,4 +1,4 @@
-package persistence
+package persistence_test
 
 import (
 	"errors"
@@ -9,12 +9,14 @@ import (
 
 	"rollcall/internal/testkit"
 	"rollcall/messages"
+	"rollcall/persistence"
 	"rollcall/persistence/internal/kv"
+	. "rollcall/persistence/internal/storekit"
 	"rollcall/persistence/internal/users"
 	"rollcall/presence"
 )
 
-// shortened truncates a value as the first release did for a user with lost empty locations.
+// shortened truncates a value as release 0.1.0 did for a user with lost empty locations.
 func shortened(key []byte, lost int) func(value []byte) []byte {
 	return func(value []byte) []byte {
 		short := append(make([]byte, kv.SumSize+lost), value[kv.SumSize:len(value)-lost]...)
@@ -23,7 +25,7 @@ func shortened(key []byte, lost int) func(value []byte) []byte {
 }
 
 // located returns the unsealed presence value of c with that many empty locations added.
-func located(t testing.TB, c *Commit, locations int) []byte {
+func located(t testing.TB, c *persistence.Commit, locations int) []byte {
 	t.Helper()
 	m := &messages.Stored{State: messages.FromState(c.State), Version: uint64(c.Version), Wake: c.Wake.UnixMilli()}
 	for _, e := range c.Elements {
@@ -35,7 +37,7 @@ func located(t testing.TB, c *Commit, locations int) []byte {
 	}
 	for _, layer := range []presence.Layer{presence.Manual, presence.Automatic, presence.Scheduled}[:locations] {
 		m.Elements = append(m.Elements, &messages.Element{
-			Key: string(presence.LocationKey(layer)), Version: uint64(versionAt(noon)), Node: 7, Value: &messages.Element_Location{Location: &messages.Location{}},
+			Key: string(presence.LocationKey(layer)), Version: uint64(VersionAt(Noon)), Node: 7, Value: &messages.Element_Location{Location: &messages.Location{}},
 		})
 	}
 	payload, err := m.MarshalVT()
@@ -45,47 +47,47 @@ func located(t testing.TB, c *Commit, locations int) []byte {
 	return append(make([]byte, kv.SumSize), payload...)
 }
 
-// A value that the first release truncated is repaired when it is read, and rewritten soon after Open.
+// A value that release 0.1.0 truncated is repaired when it is read, and rewritten soon after Open.
 func TestValuesTruncatedByTheFirstReleaseAreRepaired(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
-	alice := rich(user(contoso, 1), noon)
+	alice := Rich(User(Contoso, 1), Noon)
 	key := kv.UserKey(kv.KindPresence, alice.User, "")
 	for locations := 1; locations <= 3; locations++ {
-		cfg := testConfig(t)
-		cfg.Now = func() time.Time { return noon }
-		s := openStore(t, cfg)
-		mergeCopies(t, s, []Commit{alice})
-		replaceValue(t, s, key, func([]byte) []byte { return shortened(key, locations)(located(t, &alice, locations)) })
-		closeStore(t, s)
-		s = openStore(t, cfg)
+		cfg := TestConfig(t)
+		cfg.Now = func() time.Time { return Noon }
+		s := OpenStore(t, cfg)
+		MergeCopies(t, s, []persistence.Commit{alice})
+		ReplaceValue(t, s, key, func([]byte) []byte { return shortened(key, locations)(located(t, &alice, locations)) })
+		CloseStore(t, s)
+		s = OpenStore(t, cfg)
 		want := len(alice.Elements) - 2 + locations // without the lists
 		for _, when := range []string{"at once", "later", "opened again"} {
-			got := load(t, s, alice.User)
+			got := Load(t, s, alice.User)
 			if len(got.Record.Elements()) != want || got.State != alice.State || got.Version != alice.Version || !got.Wake.Equal(alice.Wake) {
 				t.Errorf("%d locations, %s: %+v", locations, when, got)
 			}
 			if e, ok := got.Record.Get(presence.LocationKey(presence.Manual)); !ok || e.Value != nil {
 				t.Errorf("%d locations, %s: %+v", locations, when, e)
 			}
-			root(t, s, alice.User.Shard())
+			Root(t, s, alice.User.Shard())
 			if when == "at once" {
 				testkit.Eventually(t, "it is stored whole", func() bool { return !isShort(t, s, key) })
 				continue
 			}
-			closeStore(t, s)
-			s = openStore(t, cfg)
+			CloseStore(t, s)
+			s = OpenStore(t, cfg)
 		}
-		report, err := s.Check(t.Context(), CheckConfig{})
+		report, err := s.Check(t.Context(), persistence.CheckConfig{})
 		if err != nil || report.Aside+report.WrongDigests+report.Orphans > 0 {
 			t.Errorf("check: %+v, %v", report, err)
 		}
 	}
 }
 
-func isShort(t testing.TB, s *Store, key []byte) (yes bool) {
+func isShort(t testing.TB, s *persistence.Store, key []byte) (yes bool) {
 	t.Helper()
-	err := s.reader.View(func(txn *badger.Txn) error {
+	err := ReaderOf(s).View(func(txn *badger.Txn) error {
 		item, err := txn.Get(key)
 		if err != nil {
 			return err
@@ -101,22 +103,22 @@ func isShort(t testing.TB, s *Store, key []byte) (yes bool) {
 
 func TestValueThatCannotBeReadBackIsRefused(t *testing.T) {
 	t.Parallel()
-	s := atNoon(t)
-	alice := user(contoso, 1)
-	nobody := presence.Watch{Targets: []presence.UserID{{Tenant: contoso, MRI: "?"}}}
-	bad := Commit{User: alice, Elements: []presence.Element{{Key: presence.WatchKey("phone"), Stamp: presence.Stamp{Version: 1}, Value: nobody}}}
-	if err := await(t, func(done func(error)) { s.Commit(bad, done) }); !errors.Is(err, ErrUnreadable) {
+	s := AtNoon(t)
+	alice := User(Contoso, 1)
+	nobody := presence.Watch{Targets: []presence.UserID{{Tenant: Contoso, MRI: "?"}}}
+	bad := persistence.Commit{User: alice, Elements: []presence.Element{{Key: presence.WatchKey("phone"), Stamp: presence.Stamp{Version: 1}, Value: nobody}}}
+	if err := Await(t, func(done func(error)) { s.Commit(bad, done) }); !errors.Is(err, persistence.ErrUnreadable) {
 		t.Errorf("commit: %v", err)
 	}
 	var changed []bool
-	err := await(t, func(done func(error)) {
-		s.Merge([]Commit{bad, small(2)}, nil, func(c []bool, err error) { changed = c; done(err) })
+	err := Await(t, func(done func(error)) {
+		s.Merge([]persistence.Commit{bad, Small(2)}, nil, func(c []bool, err error) { changed = c; done(err) })
 	})
-	var refused Refused
-	if !errors.As(err, &refused) || !errors.Is(refused[0], ErrUnreadable) || len(refused) != 1 || !changed[1] {
+	var refused persistence.Refused
+	if !errors.As(err, &refused) || !errors.Is(refused[0], persistence.ErrUnreadable) || len(refused) != 1 || !changed[1] {
 		t.Errorf("merge: %v, %v", changed, err)
 	}
-	if _, found := loadWatch(t, s, alice, "phone"); found {
+	if _, found := LoadWatch(t, s, alice, "phone"); found {
 		t.Error("it is stored")
 	}
 }

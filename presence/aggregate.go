@@ -38,7 +38,7 @@ func (s State) Public() State {
 	return s
 }
 
-// appearOffline makes a user who chose to appear offline look like one who is offline. States from the first release
+// appearOffline makes a user who chose to appear offline look like one who is offline. States from release 0.1.0
 // include the device and last activity of such a user, which others must not see.
 func (s *State) appearOffline() {
 	if s.Device != DeviceUnknown {

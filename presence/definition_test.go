@@ -53,7 +53,7 @@ func (d *definition) seen() (ms int64) {
 	switch {
 	case d.last.Availability == PresenceUnknown:
 		return 0
-	case d.last.Availability == Offline && d.last.Device != DeviceUnknown: // appearing offline, in the form of the first release
+	case d.last.Availability == Offline && d.last.Device != DeviceUnknown: // appearing offline, in the form of release 0.1.0
 		return 0
 	case d.last.Availability == Offline:
 		return d.last.LastActive

@@ -60,7 +60,7 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-// firstNote and firstReply are the first release's checks of texts from other nodes. That release refuses a whole
+// firstNote and firstReply are release 0.1.0's checks of texts from other nodes. That release refuses a whole
 // message if one text fails them.
 func firstNote(s string) bool {
 	return utf8.RuneCountInString(s) <= 280 && len(s) <= 1120 && utf8.ValidString(s) && strings.IndexFunc(s, firstUnsafe) < 0
@@ -75,7 +75,7 @@ func firstUnsafe(c rune) bool {
 	return unicode.IsControl(c) || c == 0x2028 || c == 0x2029 || c >= 0x202a && c <= 0x202e || c >= 0x2066 && c <= 0x2069
 }
 
-// FuzzText checks that valid text survives escaping, and that the first release accepts the escaped form.
+// FuzzText checks that valid text survives escaping, and that release 0.1.0 accepts the escaped form.
 func FuzzText(f *testing.F) {
 	for _, s := range []string{
 		manyLines, "a\u202eb", "a\xff", "😀", strings.Repeat("x", 281), strings.Repeat("\n", 280), strings.Repeat("\v", 1120), "\ufdd0",

@@ -206,7 +206,7 @@ func (k checker) commit(m *messages.UserCopy) (c persistence.Commit, err error) 
 	return c, nil
 }
 
-// delta decodes a delta. The first release sent some deltas one byte short, and those are completed first. If decoding
+// delta decodes a delta. Release 0.1.0 sent some deltas one byte short, and those are completed first. If decoding
 // fails, delta still returns the ID if it can be read, so that the delta can be refused.
 func (k checker) delta(b []byte) (id uint64, copied *messages.UserCopy, err error) {
 	if shortrecord.IsShort(b) {

@@ -52,7 +52,7 @@ func TestCommitsSurviveEncoding(t *testing.T) {
 	}
 }
 
-// The first release sends a delta one byte short if its location has neither a type nor a place.
+// Release 0.1.0 sends a delta one byte short if its location has neither a type nor a place.
 func TestShortDeltaOfTheFirstReleaseIsCompleted(t *testing.T) {
 	now := time.UnixMilli(time.Now().UnixMilli())
 	cm := note(userN(1), "x")

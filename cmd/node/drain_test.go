@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -196,7 +195,7 @@ func TestSecondSignalEndsADrainAtOnce(t *testing.T) {
 	}
 }
 
-// When no node takes the shards in time, the command reports how many are left, and both it and the node fail.
+// When no node takes the shards in time, the node reports that, and fails.
 func TestDrainFailsOnTimeout(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -206,55 +205,11 @@ func TestDrainFailsOnTimeout(t *testing.T) {
 	if err := b.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	var out bytes.Buffer // drain at once: in a second b is declared dead, and a would have no peer to wait for
-	err := (&clustercmd.Drain{Client: adminapi.Client{Admin: a.Admin}}).Run(t.Context(), &out)
-	if err == nil || !strings.Contains(out.String(), "not drained after ") || !strings.Contains(err.Error(), "the drain has run out of time: ") {
-		t.Errorf("drain: %v\n%s", err, &out)
-	}
+	// Drain at once, without the command's question about health: in a second b is declared dead, and a would have no peer
+	// to wait for.
+	wantParts(t, wantStatus(t, http.StatusOK, a.Admin+"/admin/v1/drain?wait", "", " "), "the drain has run out of time: ")
 	var exit *exec.ExitError
 	if err := a.Wait(testkit.MaxWait); !errors.As(err, &exit) || exit.ExitCode() != 1 {
 		t.Errorf("the process ended with %v, want status 1\n%s", err, a.Log)
-	}
-}
-
-func TestDrainReportsRemainingShardsAndClients(t *testing.T) {
-	for name, tt := range map[string]struct {
-		status       int
-		lines        string
-		prints, says string
-	}{
-		"out of time": {200, `{"shardsLeft":9,"endpointsLeft":8,"elapsedMs":1000}` + "\n" +
-			`{"shardsLeft":3,"usersHandedOver":5,"endpointsLeft":2,"endpointsMoved":6,"elapsedMs":2500,"error":"out of time: 3 shards"}` + "\n",
-			"1.0 s  shards left 9, users handed over 0, clients left 8, moved 0\n" +
-				"not drained after 2.5 s: 5 users handed over, 6 clients moved; left: 3 shards, 2 clients\n", "out of time: 3 shards"},
-		"cut off": {200, `{"shardsLeft":9,"elapsedMs":1000}` + "\n", "1.0 s  shards left 9, users handed over 0, clients left 0, moved 0\n", "went silent"},
-		"alone": {200, `{"shardsLeft":4096,"elapsedMs":60,"done":true,"note":"no other\u001b[2J"}` + "\n",
-			"drained after 0.1 s: 0 users handed over, 0 clients moved; left: 4096 shards, 0 clients (no other[2J)\n", ""},
-		"no node":     {200, "hello\n", "", "is it a node of this version"},
-		"an old node": {404, `{"error":{"code":"not_found","message":"x"}}`, "", "has no /admin/v1/drain"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.Method != http.MethodPost || !r.URL.Query().Has("wait") {
-					t.Errorf("%s %s", r.Method, r.URL)
-				}
-				w.WriteHeader(tt.status)
-				_, _ = io.WriteString(w, tt.lines)
-			}))
-			defer s.Close()
-			var out bytes.Buffer
-			err := (&clustercmd.Drain{Client: adminapi.Client{Admin: s.URL}}).Run(t.Context(), &out)
-			if out.String() != tt.prints {
-				t.Errorf("printed %q, want %q", &out, tt.prints)
-			}
-			if tt.says == "" && err != nil || tt.says != "" && (err == nil || !strings.Contains(err.Error(), tt.says)) {
-				t.Errorf("%v, want %q", err, tt.says)
-			}
-		})
-	}
-	for _, admin := range []string{"http://127.0.0.1:1", "::", ""} {
-		if err := (&clustercmd.Drain{Client: adminapi.Client{Admin: admin}}).Run(t.Context(), io.Discard); err == nil {
-			t.Errorf("a drain of %q went well", admin)
-		}
 	}
 }

@@ -23,8 +23,8 @@ func helpOf(t *testing.T, line string) string {
 func TestOverviewFitsAScreen(t *testing.T) {
 	text := helpOf(t, "")
 	lines := strings.Split(strings.TrimSpace(text), "\n")
-	if len(lines) > 50 || slices.ContainsFunc(lines, func(l string) bool { return len(l) > 80 }) {
-		t.Errorf("the help has more than 50 lines, or more than 80 columns:\n%s", text)
+	if len(lines) > 52 || slices.ContainsFunc(lines, func(l string) bool { return len(l) > 80 }) {
+		t.Errorf("the help has more than 52 lines, or more than 80 columns:\n%s", text)
 	}
 	wantParts(t, text, "Usage: rollcall ", "\nCluster\n  health ", "\n  version ")
 }

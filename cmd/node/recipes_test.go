@@ -19,17 +19,15 @@ import (
 	"rollcall/internal/testkit/nodetest"
 )
 
-// recipeBlocks returns the shell blocks of the section "Recipes", with the example hosts replaced by the test's servers.
+// recipeBlocks returns the shell blocks of docs/recipes.md, with the example hosts replaced by the test's servers.
 func recipeBlocks(t *testing.T, nodeURL, lampURL string) []string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/connectors.md")
+	page, err := os.ReadFile("../../docs/recipes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Recipes\n")
-	section, _, _ = strings.Cut(section, "\n## ")
 	var blocks []string
-	for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
+	for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		block := strings.NewReplacer("https://presence.example.com", nodeURL, "http://lamp.example.com", lampURL).Replace(match[1])
 		if strings.Count(block, "://") != strings.Count(block, "://127.0.0.1:") {
 			t.Fatalf("a recipe names a host that the test does not provide:\n%s", block)

@@ -1,5 +1,5 @@
 // Package auth verifies a bearer token and returns an Identity: the caller, its tenant and its permissions.
-// docs/protocol.md lists the rules that a token must meet.
+// docs/tokens.md lists the rules that a token must meet.
 //
 //	token ─▶ size ─▶ cache, by SHA-256 ─ miss ─▶ format, issuer ─▶ signature ─▶ audience, times, tenant, caller
 //	                   └─ hit ─▶ Identity ◀────────────── added to the cache ◀───────────────┘

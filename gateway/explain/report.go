@@ -25,7 +25,7 @@ type Question struct {
 	ChangePolicy func(p presence.Policy, settings string) (presence.Policy, error) // applies the settings of a "policy" entry of If
 }
 
-// Report is the explanation of a user's presence. docs/protocol.md documents the fields.
+// Report is the explanation of a user's presence. docs/reference/fields.md documents the fields.
 type Report struct {
 	Summary  string            `json:"summary"`
 	User     string            `json:"user"`

@@ -2,6 +2,7 @@ package graph_test
 
 import (
 	"errors"
+	"flag"
 	"os"
 	"regexp"
 	"slices"
@@ -9,11 +10,24 @@ import (
 	"testing"
 
 	"rollcall/gateway/graph"
+	"rollcall/internal/testkit"
 )
 
 var docRow = regexp.MustCompile("(?m)^\\| `(GET|POST|PATCH|DELETE) /([^`]*)`")
 
-// docs/graph.md must list every route. One row covers the three paths of a presence.
+var rewrite = flag.Bool("rewrite", false, "write the page of Graph's routes in docs/reference")
+
+func TestReferenceOfRoutes(t *testing.T) {
+	page := "# Graph's routes\n\nThey are served under `/v1.0` and `/beta`, in any letter case. [graph.md](../graph.md) explains them.\n\n"
+	for _, route := range slices.Sorted(slices.Values(graph.Routes())) {
+		page += "- `" + strings.Replace(route, " ", " /", 1) + "`\n"
+	}
+	testkit.ReferencePage(t, "graph-routes.md", page, *rewrite)
+}
+
+var directoryRoute = regexp.MustCompile(`^GET (me|users|groups)\b`)
+
+// docs/graph.md must list every route but those of the directory. One row covers the three paths of a presence.
 func TestDocumentedRoutes(t *testing.T) {
 	text, err := os.ReadFile("../../docs/graph.md")
 	if err != nil {
@@ -31,7 +45,7 @@ func TestDocumentedRoutes(t *testing.T) {
 			documented = append(documented, m[1]+" "+at+rest)
 		}
 	}
-	routes := graph.Routes()
+	routes := slices.DeleteFunc(graph.Routes(), func(r string) bool { return directoryRoute.MatchString(r) && !strings.Contains(r, "presence") })
 	slices.Sort(routes)
 	slices.Sort(documented)
 	if !slices.Equal(routes, documented) {

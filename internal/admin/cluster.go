@@ -62,7 +62,7 @@ type MemberReport struct {
 	Shards      int       `json:"shards"`
 }
 
-// ShardReport counts this node's shards by state; docs/internals.md describes the states. Imbalance is the largest
+// ShardReport counts this node's shards by state; cluster/DESIGN.md describes the states. Imbalance is the largest
 // number of shards that any member owns, divided by the average.
 type ShardReport struct {
 	Total       int     `json:"total"`

@@ -182,7 +182,7 @@ func (a *API) liftRevocation(q *query) (report *RevokeReport, err error) {
 		return nil, err
 	}
 	key := addressKey(cmp.Or(a.currentRevocation(r), r))
-	// Release cb9ce71 stores an application's id as it was typed, possibly with the prefix "28:".
+	// Release 0.2.0 stores an application's id as it was typed, possibly with the prefix "28:".
 	typed := (&messages.Revocation{Tenant: r.Tenant, Mri: r.Mri, Application: strings.ToLower(q.text("application"))}).Key()
 	u := presence.UserID{Tenant: presence.TenantID(r.Tenant), MRI: r.Mri}
 	people := a.front.Directory.Of(u.Tenant)

@@ -4,6 +4,6 @@
 // and reduces it to the Records that differ from the snapshot. Merge applies Records, in any order: a membership may
 // arrive before its person, and counts once both ends exist.
 //
-// The package stores and sends nothing, and does not decide between concurrent writes; package directories does. It
+// The package stores and sends nothing, and does not decide between concurrent writes; package dirstore does. It
 // does not know who may read an entry.
 package directory

@@ -12,7 +12,7 @@ func byName(name string) presence.UserID {
 	return u
 }
 
-// Release 276ff2df stores no Folded, and may have two entries of one person: that of the source and that of the sign-in.
+// Release 0.3.0 stores no Folded, and may have two entries of one person: that of the source and that of the sign-in.
 func TestEntriesOfTheThirdReleaseMatchInAnyLetterCase(t *testing.T) {
 	const listed, signed = "Ada@Example.com", "ada@EXAMPLE.com"
 	for _, old := range []Person{{Source: LDAP, Mail: listed}, {Source: SCIM, UserName: listed}, {Source: SCIM, ExternalID: listed}, {Source: CSV, Extra: listed}} {

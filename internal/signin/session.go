@@ -50,7 +50,7 @@ func (s *Service) use(ctx context.Context, st *state, m *messages.UsePageSession
 		st.session = m.Session
 	}
 	if m.End {
-		s.storeSignOut(m.Session) // a gateway of release 276ff2df has not done so
+		s.storeSignOut(m.Session) // a gateway of release 0.3.0 has not done so
 	}
 	var token pageToken
 	err := error(errSignedOut)

@@ -8,5 +8,5 @@
 //	           '-----> Errors, one a line: file:line: field: reason
 //
 // An invalid file is rejected as a whole. The errors name unknown and repeated fields, values out of range, YAML
-// aliases and conflicting fields. Omitted fields get the defaults in docs/loadtest.md.
+// aliases and conflicting fields. Omitted fields get the defaults in README.md.
 package scenario

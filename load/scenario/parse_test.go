@@ -183,7 +183,7 @@ func TestShippedScenarios(t *testing.T) {
 // Every field and every metric is in the manual.
 func TestManualIsComplete(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/loadtest.md")
+	text, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestManualIsComplete(t *testing.T) {
 	for _, f := range []fields{p.scenario(&s), p.population(&s.Population), p.activity(&s.Activity), p.storm(&storm), p.flicker(&s.Disturb.Flicker), p.fault(&Fault{}), p.shift(&population.Shift{})} {
 		for name := range f {
 			if !strings.Contains(manual, "`"+name) && !strings.Contains(manual, "."+name+"`") && !strings.Contains(manual, "."+name+".") {
-				t.Errorf("docs/loadtest.md does not have the field %s", name)
+				t.Errorf("README.md does not have the field %s", name)
 			}
 		}
 	}
@@ -205,11 +205,14 @@ func TestManualIsComplete(t *testing.T) {
 			m = first
 		}
 		if !strings.Contains(manual, "`"+m+"`") {
-			t.Errorf("docs/loadtest.md does not have the metric %s", m)
+			t.Errorf("README.md does not have the metric %s", m)
 		}
 	}
+	if text, err = os.ReadFile("../../docs/loadtest.md"); err != nil {
+		t.Fatal(err)
+	}
 	for _, name := range Shipped() {
-		if !strings.Contains(manual, "`"+name+"`") {
+		if !strings.Contains(string(text), "`"+name+"`") {
 			t.Errorf("docs/loadtest.md does not have the scenario %s", name)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"rollcall/shard"
 )
 
-// The folder in testdata was written by cb9ce71, which has no format file.
+// The folder in testdata was written by 0.2.0, which has no format file.
 func TestFolderWithoutAFormatIsReadAndMarked(t *testing.T) {
 	dir := t.TempDir()
 	testkit.Must(t, os.CopyFS(dir, os.DirFS("testdata/cb9ce71")))

@@ -1,4 +1,4 @@
-// Package shortrecord repairs records and messages that the first release truncated. It is pure.
+// Package shortrecord repairs records and messages that release 0.1.0 truncated. It is pure.
 //
 // That release overestimated a message's size by one byte for each location without type and place. The result starts
 // with that many zeros and lacks that many bytes at its end. No valid message starts with a zero. The missing bytes are

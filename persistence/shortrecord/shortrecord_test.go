@@ -14,7 +14,7 @@ var noon = time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)
 
 func version(t time.Time) uint64 { return uint64(t.UnixMilli())<<16 | 1 }
 
-// shortened truncates a message as the first release did for the given number of empty locations.
+// shortened truncates a message as release 0.1.0 did for the given number of empty locations.
 func shortened(t *testing.T, m interface{ MarshalVT() ([]byte, error) }, locations int) (whole, short []byte) {
 	t.Helper()
 	whole, err := m.MarshalVT()

@@ -2,7 +2,7 @@ import { followInput, followLife } from './activity.js';
 import { Api, type ApiOptions } from './api.js';
 import { notify } from './callbacks.js';
 import { Clock } from './clock.js';
-import { withStale, type WatchedPresence } from './current.js';
+import { withStale, type WatchedPresence } from './stale.js';
 import { unreachable } from './diagnosis.js';
 import { endedAt, endedBy, endpointOf, markEnded } from './endpoint.js';
 import { deliberate, otherUser, PresenceError, revive } from './errors.js';

@@ -1,18 +1,8 @@
-// Whether a watched presence is up to date, and what the elements and hooks show when it is not.
+// What the elements and hooks show while a watched presence is not up to date.
 
 import type { Client } from './client.js';
 import type { Presence } from './protocol.js';
-
-export interface WatchedPresence extends Presence {
-  /** Updates for this user are not arriving at the moment, so the presence may be out of date. */
-  stale?: true;
-  /** The last presence received. Set only by `usePresence`, which returns a stale presence as `PresenceUnknown`. */
-  lastKnown?: Presence;
-}
-
-export function withStale({ stale: _, ...presence }: WatchedPresence, stale: boolean): WatchedPresence {
-  return stale ? { ...presence, stale } : presence;
-}
+import type { WatchedPresence } from './stale.js';
 
 // Substitutes are cached because React and the list element compare presences by identity.
 const substitutes = /* @__PURE__ */ new WeakMap<Presence, WatchedPresence>();

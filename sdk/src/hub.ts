@@ -2,7 +2,7 @@
 // the watches over as many endpoints as needed.
 
 import type { Clock } from './clock.js';
-import { withStale, type WatchedPresence } from './current.js';
+import { withStale, type WatchedPresence } from './stale.js';
 import { errorOf, PresenceError } from './errors.js';
 import type { Device, DeviceKind, Done, Failure, GroupFrame, GroupRequest, Presence, Source } from './protocol.js';
 import { Servers } from './servers.js';

@@ -1,7 +1,7 @@
 // The types of the protocol in docs/protocol.md. The lists are runtime values, so that programs can iterate over them.
 // Tests compare them with the node's.
 
-import type { Person } from './directory.js';
+import type { Person } from './person.js';
 
 export const availabilities = [
   'Available', 'AvailableIdle', 'Busy', 'BusyIdle', 'DoNotDisturb', 'BeRightBack', 'Away', 'Offline', 'PresenceUnknown',

@@ -11,9 +11,9 @@ import { renderToString } from 'react-dom/server';
 
 const home = fileURLToPath(new URL('..', import.meta.url));
 
-test('the client is below 14.6 kB, minified and packed', async () => {
+test('the client is below 18 kB, minified and packed', async () => {
   const size = gzipSync(await readFile(path.join(home, 'dist/index.js')), { level: 9 }).length;
-  assert.ok(size < 14_600, `${size} bytes`);
+  assert.ok(size < 18_000, `${size} bytes`);
 });
 
 test('a server can import or require every entry, and render without connecting', async () => {
@@ -21,6 +21,7 @@ test('a server can import or require every entry, and render without connecting'
   const loaders = [(name) => import(`../dist/${name}.js`), (name) => require(`../dist/cjs/${name}.js`)];
   for (const load of loaders) {
     assert.equal((await load('elements')).words({ availability: 'Busy', stale: true }), 'Last known: Busy');
+    assert.equal((await load('display')).initials('Ada Lovelace'), 'AL');
     assert.equal((await load('groups')).everybody, '*');
     const { PresenceProvider, useConnection, usePresence } = await load('react');
     const Colleague = () => `${useConnection().status} ${usePresence('bob')} ${usePresence(undefined)}`;

@@ -14,7 +14,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// This file has the belongings that the second release added: settings, erasures, revocations,
+// This file has the belongings that release 0.2.0 added: settings, erasures, revocations,
 // subscriptions and the history.
 
 // The people who have them. Their numbers are above those of sayings.
@@ -33,7 +33,7 @@ const (
 )
 
 // allowBelongings gives the nodes an admin token, which revocations need, and lets them call a
-// receiver of webhooks. It uses variables, because the first release lacks these flags.
+// receiver of webhooks. It uses variables, because release 0.1.0 lacks these flags.
 func (c *cluster) allowBelongings() (err error) {
 	ip, tokens, certificate := c.net.subnet+".254", filepath.Join(c.dir, "operator.token"), filepath.Join(c.dir, "receiver.pem")
 	c.env = append(c.env, "ROLLCALL_ADMIN_TOKEN_FILE="+tokens, "ROLLCALL_NOTIFY_HOST="+ip, "SSL_CERT_FILE="+certificate)

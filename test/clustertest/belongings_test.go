@@ -25,7 +25,7 @@ type belongings struct {
 	tenant  string
 	middle  string // a token of the change feed, from when half of it was said
 
-	second       bool   // with the kinds that the second release has added
+	second       bool   // with the kinds that release 0.2.0 has added
 	subscription string // its id, if second
 	signals      int    // how often the subscribed user has changed
 }
@@ -71,7 +71,7 @@ func sayings(now time.Time) [][]string {
 }
 
 // bring makes a tenant whose people say what they have to say through a node. Unless
-// second is set, they store only what the first release knows.
+// second is set, they store only what release 0.1.0 knows.
 func bring(ctx context.Context, c *cluster, n *node, number int, second bool) (*belongings, error) {
 	b := &belongings{cluster: c, tenant: fmt.Sprintf("44444444-2222-4333-8444-%012x", number), second: second}
 	all := sayings(time.Now())
@@ -147,7 +147,7 @@ func (b *belongings) found(ctx context.Context, n *node) (map[string]any, error)
 	}
 	errs := []error{get("/v1/me/blocks", b.person(0)), get(b.policyPath(), b.app())}
 	if policy, ok := all[b.policyPath()].(map[string]any); ok && !b.second {
-		delete(policy, "lastSeen") // the first release does not know it: there it is as if it were true
+		delete(policy, "lastSeen") // release 0.1.0 does not know it: there it is as if it were true
 		delete(policy, "history")
 	}
 	for i := range sayings(time.Now()) {

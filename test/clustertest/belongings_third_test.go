@@ -14,7 +14,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// This file has the belongings that the third release added: the directory, API keys, cookie keys, favourites, plans,
+// This file has the belongings that release 0.3.0 added: the directory, API keys, cookie keys, favourites, plans,
 // calendar links, keyed calendars, working hours and the agreement to be shown.
 
 // The people who have them.
@@ -26,7 +26,7 @@ const (
 	attendee // of a meeting in a keyed calendar
 )
 
-// pageSettings make a node serve the page, so that it creates a cookie key. The first two releases ignore them.
+// pageSettings make a node serve the page, so that it creates a cookie key. The releases before 0.3.0 ignore them.
 var pageSettings = []string{"ROLLCALL_PAGE=true", "ROLLCALL_PAGE_URL=https://presence.example.com", "ROLLCALL_PAGE_CLIENT_ID=page"}
 
 // thirdBelongings have a tenant of their own, because its policy hides whoever has not agreed.

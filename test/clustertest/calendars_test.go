@@ -22,7 +22,7 @@ type calendarUsers struct {
 	users []*crossWriter // in the order of the nodes that own them
 }
 
-// TestReleaseKeyedCalendars upgrades the last node of the second release, rolls it back and upgrades it again.
+// TestReleaseKeyedCalendars upgrades the last node of release 0.2.0, rolls it back and upgrades it again.
 func TestReleaseKeyedCalendars(t *testing.T) {
 	t.Run(secondRelease, testReleaseKeyedCalendars)
 }

@@ -102,7 +102,7 @@ type valueSwitch struct {
 	get func(w *crossWriter, n *node) (bool, error)
 }
 
-// switches are the writes that the second release knows.
+// switches are the writes that release 0.2.0 knows.
 var switches = map[string]valueSwitch{
 	"note": {
 		func(w *crossWriter, n *node, on bool) error {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// thirdSwitches are the writes that the third release has added.
+// thirdSwitches are the writes that release 0.3.0 has added.
 var thirdSwitches = map[string]valueSwitch{
 	"favourite": {
 		func(w *crossWriter, n *node, on bool) error {

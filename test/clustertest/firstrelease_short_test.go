@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// TestFirstReleaseShortRecords: the first release stores whoever has a location
+// TestFirstReleaseShortRecords: release 0.1.0 stores whoever has a location
 // without type and place so that it cannot read it again itself. Today's program has
 // all of them, and what was said before.
 func TestFirstReleaseShortRecords(t *testing.T) {

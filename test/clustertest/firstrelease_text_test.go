@@ -15,7 +15,7 @@ import (
 )
 
 // TestFirstReleaseText: notes of several lines and the longest session ids, which
-// the first release refuses, are copied to its node all the same, and whole when
+// release 0.1.0 refuses, are copied to its node all the same, and whole when
 // that has today's program.
 func TestFirstReleaseText(t *testing.T) {
 	t.Run(firstRelease, testFirstReleaseText)

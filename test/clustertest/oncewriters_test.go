@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -80,8 +81,10 @@ func (k *onceWriters) live(writer int, random *rand.Rand) {
 			return
 		}
 		k.busy.Add(1) // before it is asked: whoever makes us quiet sees one or the other
-		if !k.calm.Load() && k.write(place{writer, kind(turn % 3)}, turn) != nil {
-			k.unheard.Add(1)
+		if !k.calm.Load() {
+			if err := k.write(place{writer, kind(turn % 3)}, turn); err != nil && !errors.Is(err, errListenerClosed) {
+				k.unheard.Add(1)
+			}
 		}
 		k.busy.Add(-1)
 	}
@@ -104,6 +107,8 @@ func (k *onceWriters) write(p place, turn int) error {
 			k.record.refused("once-writer: " + reason(err))
 		}
 		switch {
+		case !surely(err) && reason(err) == "no connection" && !listens(at):
+			return errListenerClosed
 		case !surely(err):
 			return err
 		case k.calm.Load():
@@ -112,6 +117,18 @@ func (k *onceWriters) write(p place, turn int) error {
 		pause(k.ctx, 200*time.Millisecond)
 	}
 	return k.ctx.Err()
+}
+
+// errListenerClosed is the outcome of a write whose node has closed its listener meanwhile. A connection that the kernel
+// has accepted at that moment is reset, which no server can prevent.
+var errListenerClosed = errors.New("the node has stopped listening")
+
+func listens(gateway string) bool {
+	c, err := net.DialTimeout("tcp", strings.TrimPrefix(gateway, "http://"), time.Second)
+	if err == nil {
+		_ = c.Close()
+	}
+	return !errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // surely is whether an error says that the write was not made: the node has

@@ -130,7 +130,7 @@ func TestReleaseClients(t *testing.T) {
 	t.Parallel() // beside TestSoak, but after the builds, which would starve its nodes
 }
 
-// TestWithheldBelongingsAreMissed stores all kinds of the third release but one, for each kind.
+// TestWithheldBelongingsAreMissed stores all kinds of release 0.3.0 but one, for each kind.
 func TestWithheldBelongingsAreMissed(t *testing.T) {
 	r := startRelease(t, today, 1)
 	for i, withheld := range sorted(thirdKinds) {

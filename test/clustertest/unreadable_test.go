@@ -9,7 +9,7 @@ import (
 	"rollcall/shard"
 )
 
-// unreadable makes a node of the first release store a record that it cannot read
+// unreadable makes a node of release 0.1.0 store a record that it cannot read
 // back, by a legal call of a once-writer whom it owns, and ends it: it may do so by
 // itself as soon as it looks at the record. What the once-writer has written before is
 // in that record, too, and in the ledger.

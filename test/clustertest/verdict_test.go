@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -88,7 +89,13 @@ func (p *scene) steady() error {
 func (p *scene) answered() error {
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()
-	return few(unanswered(p.record.refusals, p.onceWriters.unheard.Load()))
+	findings := unanswered(p.record.refusals, p.onceWriters.unheard.Load())
+	for _, n := range p.cluster.nodes {
+		if bytes.Contains(n.text(), []byte("unfinished requests are cut off")) {
+			findings = append(findings, n.name+" has cut requests off")
+		}
+	}
+	return few(findings)
 }
 
 // unanswered are the publishes that users gave up, and what once-writers wrote without

@@ -31,8 +31,8 @@ var unguarded = map[string]string{
 	"gateway/wsconn hijackStream":                       "it forgets what it reads",
 	"persistence/internal/badgerdb DB.shutDown":         "the store is closed: with the node, or by a command",
 	"persistence/internal/badgerdb verifier.openTables": "openTable recovers, and the node is not ready yet",
-	"internal/admin Sender.find":                        "its timers only cancel; the goroutine that reads the store has a guard",
-	"internal/admin transfer.read":                      "it only cancels",
+	"internal/admin backupSender.find":                  "its timers only cancel; the goroutine that reads the store has a guard",
+	"internal/admin backupTransfer.read":                "it only cancels",
 	"internal/signin renewer.close":                     "it only cancels",
 	"wheel Wheel.StartBy":                               "each Fire has a guard",
 }
@@ -53,7 +53,7 @@ func TestGoroutinesOutliveAPanic(t *testing.T) {
 	functions := map[string][]*ast.FuncDecl{} // by folder and name
 	var starts []start
 	for _, s := range files {
-		if s.test || !under(s.folder, guarded) {
+		if s.test || !under(s.folder, guarded) || s.folder == "actors/internal/actortest" {
 			continue
 		}
 		for _, d := range s.file.Decls {

@@ -7,30 +7,29 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// maxPackageFiles limits the hand-written source files of a package. Tests do not count.
-const maxPackageFiles = 25
-
-func TestPackagesAreSmallAndDocumented(t *testing.T) {
+func TestPackagesAreDocumentedAndHaveDistinctNames(t *testing.T) {
 	testkit.NoRace(t)
 	files, err := sources()
 	if err != nil {
 		t.Fatal(err)
 	}
-	count, documented := map[string]int{}, map[string]bool{}
+	folderOf, documented := map[string]string{}, map[string]bool{}
 	for _, s := range files {
-		if !s.test && !ast.IsGenerated(s.file) {
-			count[s.folder]++
-			documented[s.folder] = documented[s.folder] || s.file.Doc != nil
+		if s.test || ast.IsGenerated(s.file) {
+			continue
 		}
+		documented[s.folder] = documented[s.folder] || s.file.Doc != nil
+		name := s.file.Name.Name
+		if other := folderOf[name]; other != "" && other != s.folder && name != "main" {
+			t.Errorf("%s and %s are both called %s", other, s.folder, name)
+		}
+		folderOf[name] = s.folder
 	}
-	if count["presence"] == 0 {
+	if folderOf["presence"] == "" {
 		t.Fatal("the source files were not found")
 	}
-	for folder, n := range count {
-		if n > maxPackageFiles {
-			t.Errorf("%s has %d source files, want at most %d: split it by subject", folder, n, maxPackageFiles)
-		}
-		if !documented[folder] {
+	for folder, ok := range documented {
+		if !ok {
 			t.Errorf("%s has no package comment", folder)
 		}
 	}

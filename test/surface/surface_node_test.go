@@ -14,7 +14,7 @@ import (
 	"rollcall/internal/testkit/nodetest/fromflags"
 )
 
-// Paths that a node serves, of the first release and since. {tenant} and {user} are replaced.
+// Paths that a node serves, of release 0.1.0 and since. {tenant} and {user} are replaced.
 var (
 	publicPaths = []string{
 		"/", "/livez", "/readyz", "/dev/.well-known/openid-configuration", "/dev/jwks", "/dev/token",

@@ -5,7 +5,7 @@ import { Directory } from '@rollcall/sdk/directory';
 import { Schedule } from '@rollcall/sdk/schedule';
 import { createContext } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useState } from 'preact/hooks';
-import { current, watchCurrent } from '../../sdk/src/current.js';
+import { current, watchCurrent } from '@rollcall/sdk/display';
 import { Photos } from './people/photos.js';
 import { Store, useRedraw, useStore } from './store.js';
 

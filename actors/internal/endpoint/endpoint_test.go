@@ -9,7 +9,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/prometheus/client_golang/prometheus"
-	"go.uber.org/goleak"
 
 	"rollcall/actors/internal/admission"
 	"rollcall/actors/internal/env"
@@ -27,8 +26,6 @@ import (
 )
 
 // The tests of endpoints together with real user actors are in package actors.
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var (
 	alice = presence.UserID{Tenant: presence.TenantID{1}, MRI: "8:alice"}

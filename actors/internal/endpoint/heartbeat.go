@@ -50,7 +50,7 @@ func (c *connection) check(now time.Time) {
 	}
 	if e.session.alive && !c.absent() && !now.Before(e.session.renewAt) {
 		e.session.renewAt = now.Add(env.RenewLeaseEvery - SilentCheckEvery)
-		if e.gw.HasMemberBefore(env.AfterFirstRelease) { // owners of the first release expect a renewal every 30 s
+		if e.gw.HasMemberBefore(env.AfterFirstRelease) { // owners of release 0.1.0 expect a renewal every 30 s
 			e.session.renewAt = now
 		}
 		e.session.lease(heard.Add(env.LeaseTime + PingEvery))

@@ -45,7 +45,7 @@ const RegisterAgainWithin = 500 * time.Millisecond
 // ControlTime is the timeout of a request that is addressed to a node and not to an actor.
 const ControlTime = 5 * time.Second
 
-// AfterFirstRelease is the lowest protocol version of a node that is newer than Rollcall's first release. Nodes with a
+// AfterFirstRelease is the lowest protocol version of a node that is newer than release 0.1.0. Nodes with a
 // lower version store no subscriptions and expect more frequent lease renewals.
 const AfterFirstRelease = 3
 

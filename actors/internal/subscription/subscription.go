@@ -152,7 +152,7 @@ func toSubscriptions(a *messages.Subscriptions, err error) ([]presence.Element, 
 	return all, a.More, nil
 }
 
-// Subscribe stores a subscription of u. It fails while a member runs the first release, which would lose it.
+// Subscribe stores a subscription of u. It fails while a member runs release 0.1.0, which would lose it.
 func (s *Service) Subscribe(ctx context.Context, u presence.UserID, e presence.Element) (presence.Element, error) {
 	if err := s.Env.Tables.Require(env.AfterFirstRelease, "would lose the subscription"); err != nil {
 		return e, err

@@ -74,7 +74,7 @@ func showParent(options kong.HelpOptions, k *kong.Context, parent *kong.Node) er
 // overview lists the top-level commands under the headings of their groups, one line each.
 func overview(w io.Writer, program *kong.Application) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\nUsage: %s COMMAND [FLAGS]\n", program.Help, program.Name)
+	fmt.Fprintf(&b, "%s\nUsage: %s COMMAND [FLAGS]\n", program.Help, program.Name)
 	heading := ""
 	for _, command := range program.Children {
 		if command.Hidden {

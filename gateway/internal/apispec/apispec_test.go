@@ -15,7 +15,7 @@ import (
 	"rollcall/presence"
 )
 
-var rewrite = flag.Bool("rewrite", false, "build openapi.json from the files in src")
+var rewrite = flag.Bool("rewrite", false, "build openapi.json and its pages in docs/reference from the files in src")
 
 func TestDocumentIsUpToDate(t *testing.T) {
 	const name = "openapi.json"

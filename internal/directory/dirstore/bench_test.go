@@ -16,7 +16,7 @@ import (
 	"rollcall/presence"
 )
 
-var benchPeople = flag.Int("people", 4000, "the size of the benchmarks' directory; docs/performance.md uses 200000")
+var benchPeople = flag.Int("people", 4000, "the size of the benchmarks' directory; ../DESIGN.md uses 200000")
 
 func syllables(r *rand.Rand, n int) string {
 	parts := strings.Fields("an ber chri da el fer gü han is jo ka lé ma ni ol pe ra sch th ul vi wa xi yu zo")

@@ -1,4 +1,4 @@
-// Package oldnodes lets the replicated table work with members of releases up to 276ff2df, which had messages of their
+// Package oldnodes lets the replicated table work with members of releases up to 0.3.0, which had messages of their
 // own for each kind of row. It translates in both directions, and keeps no rows itself.
 //
 // Those releases fetch a whole table when its checksum differs from theirs, so the checksums here must never change.

@@ -145,7 +145,7 @@ func samples(t testing.TB) (rows []*messages.Row) {
 	return rows
 }
 
-// The code of release 276ff2df has computed these checksums, with another time of the first key's last use.
+// The code of release 0.3.0 has computed these checksums, with another time of the first key's last use.
 func TestChecksumsAreThoseOfEarlierReleases(t *testing.T) {
 	withPair(t, cluster.DirectoryProtocol, func(t *testing.T, a, b *member) {
 		b.merge(samples(t)...)

@@ -151,7 +151,7 @@ func SyncAll(dir string) error {
 }
 
 // The states in the identity file. A directory in StateMaking holds no user data yet. One in StateInUse must have a
-// write-ahead log. In StateClosed and StateFirst the log may be missing. The first release writes StateFirst while it
+// write-ahead log. In StateClosed and StateFirst the log may be missing. Release 0.1.0 writes StateFirst while it
 // runs, and keeps that state when it closes Badger after an error.
 const (
 	StateMaking = "making"

@@ -84,7 +84,7 @@ func (m Marker) Covers(e presence.Element) bool {
 }
 
 // Remains returns the elements that outlast the erasure. A covered element whose key is the same for all users becomes
-// a tombstone, which the first release needs because it ignores markers. Other keys can hold names, so those elements
+// a tombstone, which release 0.1.0 needs because it ignores markers. Other keys can hold names, so those elements
 // are left out. The argument is not modified.
 func (m Marker) Remains(elements []presence.Element) []presence.Element {
 	if m.Key == "" {

@@ -244,7 +244,7 @@ func hasBlocks(b *writer.Batch, u presence.UserID) bool {
 	return it.Valid()
 }
 
-// completeSoon queues the repair of a presence value that Rollcall's first release stored truncated. Until the repair
+// completeSoon queues the repair of a presence value that release 0.1.0 stored truncated. Until the repair
 // is stored, each read completes the value in memory.
 func (t *Table) completeSoon(item *badger.Item) {
 	if kv.Kind(item.Key()[0]) == kv.KindPresence && kv.IsShort(item) {
@@ -252,7 +252,7 @@ func (t *Table) completeSoon(item *badger.Item) {
 	}
 }
 
-// completeWrite rewrites the presence value under key, which the first release stored a byte short.
+// completeWrite rewrites the presence value under key, which release 0.1.0 stored a byte short.
 type completeWrite struct {
 	table *Table
 	key   []byte

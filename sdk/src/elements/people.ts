@@ -1,6 +1,6 @@
 // Sorts, searches and counts a list of people. No DOM or I/O.
 
-import type { WatchedPresence } from '../current.js';
+import type { WatchedPresence } from '../stale.js';
 import type { Availability } from '../protocol.js';
 
 export interface Person {

@@ -1,6 +1,6 @@
 // The presence icon. Each state has a shape as well as a colour, so it can be recognized without colour.
 
-import type { WatchedPresence } from '../current.js';
+import type { WatchedPresence } from '../stale.js';
 import type { Availability } from '../protocol.js';
 import { svg } from './dom.js';
 

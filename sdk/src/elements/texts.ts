@@ -1,7 +1,7 @@
 // The texts of the elements. An app can override any of them: use(client, { texts: { Busy: 'Beschäftigt' } }).
 // {} is a placeholder for a number, a time or a status.
 
-import type { WatchedPresence } from '../current.js';
+import type { WatchedPresence } from '../stale.js';
 import type { Activity, Presence } from '../protocol.js';
 
 export const english = {

@@ -1,4 +1,4 @@
-// Today's SDK beside that of the second release, in which a client could change its user.
+// Today's SDK beside that of release 0.2.0, in which a client could change its user.
 import assert from 'node:assert/strict';
 import { browserTest } from '../browser.mjs';
 import { until } from '../node.mjs';

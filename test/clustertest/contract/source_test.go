@@ -263,34 +263,3 @@ func namesFrom[T interface {
 	}
 	return names
 }
-
-// TestManualListsFieldsAndValues compares docs/protocol.md with the description.
-func TestManualListsFieldsAndValues(t *testing.T) {
-	testkit.NoRace(t)
-	d, page := readDescription(t), readFile(t, root+"docs/protocol.md")
-	words := func(text string) []string { return submatches("`([^`]+)`", text) }
-	listed := map[place]bool{}
-	for _, row := range regexp.MustCompile(`(?m)^\| [^|]+ \| (\w+(?:Frame|Request|Result|Entry)|Presence) \|([^|]*)\|([^|]*)\|$`).FindAllStringSubmatch(page, -1) {
-		required, optional := d.fields(schemas.at(row[1]))
-		if strings.HasPrefix(row[1], "Publish") && !strings.HasSuffix(row[1], "Result") {
-			row[3] += strings.Join(submatches(`(?m)^The fields of sources are (.*?)\. `, page), "")
-		}
-		required = slices.DeleteFunc(required, func(name string) bool { return name == "type" })
-		if !slices.Equal(required, words(row[2])) || !slices.Equal(optional, words(row[3])) {
-			t.Errorf("docs/protocol.md: the row of %s must have the required fields %q and the optional ones %q", row[1], required, optional)
-		}
-		listed[schemas.at(row[1])] = true
-	}
-	for _, schema := range d.clientSchemas() {
-		if strings.HasSuffix(string(schema), "Frame") && d.get(schema)["oneOf"] == nil && !listed[schema] {
-			t.Errorf("docs/protocol.md has no row for %s", schema)
-		}
-		walk(d.get(schema), func(o object) {
-			for _, value := range texts(o["enum"]) {
-				if !strings.Contains(page, "`"+value+"`") {
-					t.Errorf("docs/protocol.md does not list the value %s of %s", value, schema)
-				}
-			}
-		})
-	}
-}

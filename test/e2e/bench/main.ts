@@ -1,4 +1,4 @@
-// What presence costs in a browser; docs/performance.md says how to read it. tools/pagebench builds and runs this.
+// What presence costs in a browser; web/DESIGN.md says how to read it. tools/pagebench builds and runs this.
 //   main             time to open, CPU, frames
 //   main MINUTES     memory after so long
 import { loadavg } from 'node:os';

@@ -2,7 +2,7 @@
 
 import type { Client, Presence } from '@rollcall/sdk';
 import type { Person } from '@rollcall/sdk/directory';
-import { noteOf } from '../../../sdk/src/elements/texts.js';
+import { noteOf } from '@rollcall/sdk/display';
 import { t } from '../language/index.js';
 import { placeOf, statusText } from '../people/status.js';
 import { Store } from '../store.js';

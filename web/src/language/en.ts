@@ -1,6 +1,6 @@
 // The page's texts in English. A name in braces is a placeholder. The words for presence come from the SDK.
 
-import { english } from '../../../sdk/src/elements/texts.js';
+import { english } from '@rollcall/sdk/display';
 
 export const en = {
   ...english,

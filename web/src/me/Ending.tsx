@@ -1,7 +1,7 @@
 // The choice of when a status or note ends: after a duration, or at a time.
 
 import { useEffect, useState } from 'preact/hooks';
-import { durations, lasting } from '../../../sdk/src/elements/time.js';
+import { durations, lasting } from '@rollcall/sdk/display';
 import { t } from '../language/index.js';
 import { fieldValue } from '../language/time.js';
 

@@ -2,8 +2,7 @@
 
 import type { Location, Presence } from '@rollcall/sdk';
 import { useEffect, useRef } from 'preact/hooks';
-import { icon } from '../../../sdk/src/elements/sign.js';
-import { unknown } from '../../../sdk/src/elements/texts.js';
+import { icon, unknown } from '@rollcall/sdk/display';
 import { useConnection, useLoaded, usePresence } from '../connection.js';
 import { t } from '../language/index.js';
 import { places } from '../people/roster.js';

@@ -3,7 +3,7 @@
 import type { Person } from '@rollcall/sdk/directory';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { noteOf } from '../../../sdk/src/elements/texts.js';
+import { noteOf } from '@rollcall/sdk/display';
 import { useConnection, useLoaded, usePresence } from '../connection.js';
 import { t } from '../language/index.js';
 import { timeOfDay, useNow, when } from '../language/time.js';

@@ -3,7 +3,7 @@
 import type { Person } from '@rollcall/sdk/directory';
 import { everybody } from '@rollcall/sdk/groups';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { plain } from '../../../sdk/src/elements/people.js';
+import { plain } from '@rollcall/sdk/display';
 import { useClientState, useLoaded } from '../connection.js';
 import { t } from '../language/index.js';
 import { fragment } from '../route.js';

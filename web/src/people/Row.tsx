@@ -1,7 +1,7 @@
 // The content of a person's row in a list, or of their tile on a board.
 
 import type { ComponentChildren } from 'preact';
-import { noteOf } from '../../../sdk/src/elements/texts.js';
+import { noteOf } from '@rollcall/sdk/display';
 import { t } from '../language/index.js';
 import { isSimulated } from '../session.js';
 import { Avatar } from '../ui/Avatar.js';

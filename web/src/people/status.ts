@@ -1,8 +1,7 @@
 // The words for a presence, in the page's language.
 
 import type { Presence } from '@rollcall/sdk';
-import { words, type Shown } from '../../../sdk/src/elements/texts.js';
-import { lastSeen } from '../../../sdk/src/elements/time.js';
+import { lastSeen, words, type Shown } from '@rollcall/sdk/display';
 import { locale, t, texts } from '../language/index.js';
 import type { Place } from './roster.js';
 

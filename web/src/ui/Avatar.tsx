@@ -2,10 +2,7 @@
 
 import type { Person } from '@rollcall/sdk/directory';
 import { useEffect } from 'preact/hooks';
-import { hueOf, initials } from '../../../sdk/src/elements/avatar.js';
-import { sheet } from '../../../sdk/src/elements/dom.js';
-import { lookOf, signStyle } from '../../../sdk/src/elements/sign.js';
-import { unknown, type Shown } from '../../../sdk/src/elements/texts.js';
+import { hueOf, initials, lookOf, sheet, signStyle, unknown, type Shown } from '@rollcall/sdk/display';
 import { useConnection } from '../connection.js';
 import { useRedraw, useStore } from '../store.js';
 

@@ -1,0 +1,148 @@
+package endpoint_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rollcall/actors"
+	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/env"
+	"rollcall/internal/testkit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// A device that vanishes is shown as offline 30 s after its last sign of life. It is back as soon as the same
+// connection answers.
+func TestSilentDeviceIsOfflineWithinHalfAMinute(t *testing.T) {
+	testkit.Slow(t)
+	for _, since := range []time.Duration{time.Millisecond, 7 * time.Second, 13 * time.Second, 19 * time.Second} {
+		Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+			watcher := w.Connect(Alice, "desk")
+			watcher.Add(Bob)
+			d := w.Connect(Bob, "phone")
+			d.PublishSession(1, presence.Busy, presence.ActInACall)
+			Wait(4 * time.Minute)
+			watcher.Wants(Bob, presence.Busy, presence.ActInACall) // pings keep it alive
+			heard := d.LastHeard()
+			testkit.Eventually(t, "the next ping is answered", func() bool { return d.LastHeard().After(heard) })
+			Wait(time.Until(d.LastHeard().Add(since)))
+			d.SetDeaf(true)
+			Wait(time.Until(d.LastHeard().Add(29 * time.Second)))
+			watcher.Wants(Bob, presence.Busy, presence.ActInACall)
+			Wait(time.Second + TickSlack)
+			watcher.Wants(Bob, presence.Offline, presence.ActOffline)
+			if d.Reason() != 0 {
+				t.Fatalf("closed for %v, want it to be waited for", d.Reason())
+			}
+			Wait(20 * time.Second)
+			d.SetDeaf(false)
+			d.Speak()
+			Wait(endpoint.SilentCheckEvery + TickSlack)
+			watcher.Wants(Bob, presence.Busy, presence.ActInACall)
+			Wait(5 * time.Minute)
+			d.SetDeaf(true)
+			Wait(time.Until(d.LastHeard().Add(actors.SilentAfter + endpoint.SilentCheckEvery + TickSlack)))
+			if d.Reason() != actors.CloseSilent {
+				t.Errorf("after a minute of silence: reason %v, want silent", d.Reason())
+			}
+			watcher.Wants(Bob, presence.Offline, presence.ActOffline)
+		})
+	}
+}
+
+// A slow or briefly interrupted connection does not make a user offline.
+func TestSlowLineStaysOnline(t *testing.T) {
+	testkit.Slow(t)
+	for _, late := range []time.Duration{3 * time.Second, 8500 * time.Millisecond} {
+		Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+			watcher := w.Connect(Alice, "desk")
+			watcher.Add(Bob)
+			d := w.Connect(Bob, "phone")
+			d.PublishSession(1, presence.Busy, presence.ActInACall)
+			synctest.Wait()
+			_, items, _ := watcher.Count()
+			d.SetDeaf(true)
+			for asked, end := d.Pinged(), time.Now().Add(20*time.Minute); time.Now().Before(end); Wait(10 * time.Millisecond) {
+				if n := d.Pinged(); n > asked {
+					asked = n
+					Wait(late)
+					d.Speak()
+				}
+			}
+			watcher.Wants(Bob, presence.Busy, presence.ActInACall)
+			if _, now, _ := watcher.Count(); now != items {
+				t.Errorf("%d changes were announced while each answer took %s", now-items, late)
+			}
+		})
+	}
+}
+
+// A device that reports sleep goes offline after the grace period, although it still answers pings. It is back when it
+// reports waking.
+func TestSleepingDeviceGoesOfflineUntilItWakes(t *testing.T) {
+	testkit.Slow(t)
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		watcher := w.Connect(Alice, "desk")
+		watcher.Add(Bob)
+		d := w.Connect(Bob, "laptop")
+		d.PublishSession(1, presence.Busy, presence.ActInACall)
+		Wait(time.Minute)
+		sleeps := func(on bool) {
+			if err := d.Link.Sleep(on); err != nil {
+				t.Fatal(err)
+			}
+		}
+		sleeps(true)
+		Wait(15*time.Second - TickSlack)
+		watcher.Wants(Bob, presence.Busy, presence.ActInACall)
+		sleeps(false) // a short one is not seen
+		Wait(time.Minute)
+		watcher.Wants(Bob, presence.Busy, presence.ActInACall)
+		sleeps(true)
+		Wait(15*time.Second + TickSlack)
+		watcher.Wants(Bob, presence.Offline, presence.ActOffline)
+		Wait(time.Hour)
+		watcher.Wants(Bob, presence.Offline, presence.ActOffline)
+		sleeps(false)
+		Wait(TickSlack)
+		watcher.Wants(Bob, presence.Busy, presence.ActInACall)
+		Wait(time.Hour)
+		watcher.Wants(Bob, presence.Busy, presence.ActInACall)
+	})
+}
+
+// An owner of release 0.1.0 expects a renewal within 30 s if it does not know the device's gateway.
+func TestLeasesAreRenewedSoonerForTheFirstRelease(t *testing.T) {
+	testkit.Slow(t)
+	for release, most := range map[uint32]time.Duration{2: 29 * time.Second, env.AfterFirstRelease: env.RenewLeaseEvery + time.Second} {
+		InNetwork(t, func(t *testing.T, n *Network) {
+			nodes, _, _ := n.Calling()
+			for _, p := range nodes {
+				p.Self.Protocol = release
+			}
+			n.Members("n1", "n2", "n3")
+			n.Settle()
+			heard := []time.Time{time.Now()}
+			n.Losing(func(_, _ string, e *messages.Envelope) bool {
+				if slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.Publish" }) {
+					heard = append(heard, time.Now())
+				}
+				return false
+			})
+			Wait(10 * time.Minute)
+			n.Losing(nil)
+			heard = append(heard, time.Now())
+			var longest time.Duration
+			for i := range heard[1:] {
+				longest = max(longest, heard[i+1].Sub(heard[i]))
+			}
+			if longest > most {
+				t.Errorf("release %d: nothing was heard of a device for %s, want at most %s", release, longest, most)
+			}
+		})
+	}
+}

@@ -1,0 +1,107 @@
+package user_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/actors"
+	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/env"
+	"rollcall/cluster"
+	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/order"
+	"rollcall/internal/replicated"
+	"rollcall/internal/testkit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+func TestErasureIsObeyedWhileNoDiskStoresIt(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		n.KeepsHistory = true
+		nodes := n.StartSpeaking(3, replicated.Protocol)
+		u := n.UserOn("n1", "pub")
+		d := nodes[1].Connect(Bob, "desk")
+		d.Add(u)
+		nodes[0].MustPublish(u, nodes[0].Busy())
+		Wait(time.Second)
+
+		n.SetWritable(false)
+		_, err := nodes[2].Erase(t.Context(), u)
+		wantCode(t, err, "outcome_unknown")
+		if s := nodes[1].MustRead(Bob, u); s.State.Availability != presence.PresenceUnknown {
+			t.Errorf("a colleague reads %+v", s.State)
+		}
+		Wait(3 * replicated.CompareInterval)
+		d.Wants(u, presence.PresenceUnknown, presence.ActPresenceUnknown)
+
+		n.SetWritable(true)
+		Wait(3 * replicated.CompareInterval)
+		d.Wants(u, presence.Offline, presence.ActOffline)
+		for _, p := range nodes {
+			if err := EnvOf(p.System).Tables.Unfinished(); err != nil {
+				t.Errorf("%s: %v", p.ID, err)
+			}
+		}
+	})
+}
+
+// Both an erasure that was interrupted and one that was delayed on its way cover only what is older than they are.
+func TestErasureKeepsALaterWrite(t *testing.T) {
+	for _, interrupted := range []bool{true, false} {
+		InNetwork(t, func(t *testing.T, n *Network) {
+			n.KeepsHistory = true
+			nodes := n.StartSpeaking(2, replicated.Protocol)
+			u := n.UserOn("n1", "pub")
+			nodes[0].MustPublish(u, Put(presence.NoteKey, presence.Note{Content: "before"}, time.Time{}))
+			Wait(time.Second)
+			sent := time.Now()
+			Wait(time.Second)
+			nodes[0].MustPublish(u, nodes[0].Busy())
+
+			var err error
+			if interrupted {
+				_, err = EnvOf(nodes[1].System).Tables.BeginErasure(t.Context(), u, order.VersionAt(sent))
+				Wait(3 * replicated.CompareInterval)
+			} else {
+				_, err = nodes[1].Erase(inbound.NewContext(t.Context(), inbound.Request{SentAt: sent}), u)
+			}
+			if (err == nil) != interrupted || err != nil && !strings.Contains(err.Error(), "erase again") {
+				t.Errorf("interrupted %t: got %v; only the delayed erasure must tell its caller that something stays", interrupted, err)
+			}
+			if s := nodes[1].MustRead(Bob, u).State; s.Availability != presence.Busy || s.Note.Content != "" {
+				t.Errorf("interrupted %t: %+v, want Busy without a note", interrupted, s)
+			}
+		})
+	}
+}
+
+// A node that has missed an erasure brings back a watch list and a subscription, which the erasure could not end.
+func TestListsFromBeforeAnErasureDoNotCount(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		w := n.StartSpeaking(2, env.AfterFirstRelease)[0]
+		var host hosted
+		w.HostSubscriptions(actors.SubscriptionHost{Take: host.take})
+		u := n.UserOn("n1", "maker")
+		_, err := w.Subscribe(t.Context(), u, SubscriptionTo("one", Bob))
+		testkit.Must(t, err)
+		d := w.Connect(u, "desk")
+		d.Add(Alice)
+		d.Link.Closed()
+		Wait(actors.EndpointGrace + time.Minute)
+
+		_, err = NodeOf(w.System).Request(t.Context(), cluster.User(u), &messages.Erase{})
+		testkit.Must(t, err)
+		if list, err := w.Subscriptions(t.Context(), u); len(list) != 0 || err != nil {
+			t.Errorf("subscriptions %v, %v", list, err)
+		}
+		Wait(time.Second)
+		if last, _ := host.newest(); last.Value != nil {
+			t.Errorf("the receiver is still called: %+v", last)
+		}
+		if a := w.Connect(u, "desk").Add(Bob); a.Watching != 1 {
+			t.Errorf("the endpoint watches %d users, want only the new one", a.Watching)
+		}
+	})
+}

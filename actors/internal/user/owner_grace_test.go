@@ -1,0 +1,151 @@
+package user_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	. "rollcall/actors/internal/actortest"
+	"rollcall/cluster/topology"
+	"rollcall/internal/testkit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// A user's owner dies, and it was also the gateway of the user's device. The device goes offline after the grace
+// period, although no node knows where it was connected. A device connected elsewhere stays online.
+func TestDevicesOfADeadOwnerGoOfflineAfterTheGrace(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		ghost, alive, early := n.UserOn("n1", "ghost"), n.UserOn("n1", "alive"), n.UserOn("n1", "early")
+		for u, at := range map[presence.UserID]*PeerNode{ghost: nodes[0], early: nodes[0], alive: nodes[1]} {
+			at.Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
+		}
+		watcher := nodes[2].Connect(Bob, "desk")
+		watcher.Add(ghost, alive, early)
+		Wait(time.Second)
+		watcher.Forget()
+		n.KillNode("n1")
+		Wait(500 * time.Millisecond)
+		nodes[1].Cluster().Suspect("n1", true)
+		nodes[2].Cluster().Suspect("n1", true)
+		nodes[1].MustRead(Bob, early) // a stand-in has it before the death is known
+		Wait(1500 * time.Millisecond)
+		n.Members("n2", "n3")
+		Wait(10 * time.Second)
+		watcher.Wants(ghost, presence.Busy, presence.ActInACall)
+		Wait(10 * time.Second)
+		watcher.Wants(ghost, presence.Offline, presence.ActOffline)
+		watcher.Wants(early, presence.Offline, presence.ActOffline)
+		watcher.Forget()
+		Wait(2 * time.Minute)
+		watcher.Wants(alive, presence.Busy, presence.ActInACall)
+		watcher.NeverSaw(presence.Offline)
+	})
+}
+
+// A partition heals and the handover is slow. Users who were connected throughout are never shown as offline.
+func TestSlowHealingOfAPartitionEndsNoLiveSession(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		rest := []topology.Member{nodes[0].Self, nodes[1].Self}
+		var u presence.UserID
+		for i := 0; ; i++ { // one that n1 has while n3 is away
+			u = n.UserOn("n3", fmt.Sprint("still", i, "."))
+			if o, _ := topology.NewTable(1, rest).Owner(u.Shard()); o.ID == "n1" {
+				break
+			}
+		}
+		nodes[0].Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
+		watcher := nodes[1].Connect(Bob, "desk")
+		watcher.Add(u)
+		far := nodes[2].Connect(Bob, "far")
+		far.Add(u)
+		Wait(time.Second)
+		watcher.Forget()
+		n.Losing(func(from, to string, _ *messages.Envelope) bool { return from == "n3" || to == "n3" })
+		Wait(3 * time.Second)
+		nodes[2].Cluster().SetMembers([]topology.Member{nodes[2].Self})
+		nodes[0].Cluster().SetMembers(rest)
+		nodes[1].Cluster().SetMembers(rest)
+		Wait(40 * time.Second)
+		far.Wants(u, presence.Offline, presence.ActOffline) // as far as n3 knows
+		slow := time.Now().Add(4 * time.Second)
+		n.Losing(func(_, to string, e *messages.Envelope) bool {
+			begins := slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.HandoffBegin" })
+			return to == "n3" && begins && time.Now().Before(slow)
+		})
+		n.Members("n1", "n2", "n3")
+		nodes[1].Cluster().Lost("n3") // what was given up in between: the watcher registers at once
+		Wait(3 * time.Second)
+		if until := OwnerOf(nodes[2].System).GraceEnd(u.Shard()); !time.Now().Before(until) {
+			t.Error("n3 does not wait for what n1 has")
+		}
+		Wait(17 * time.Second)
+		if until := OwnerOf(nodes[2].System).GraceEnd(u.Shard()); time.Now().Before(until) {
+			t.Error("n3 waits although everything is there")
+		}
+		watcher.Wants(u, presence.Busy, presence.ActInACall)
+		watcher.NeverSaw(presence.Offline)
+	})
+}
+
+// A partition heals, but one side keeps suspecting the other and hands nothing over for a minute. Its writes still
+// reach the other side.
+func TestFlappingAfterAPartitionStillMergesBothSides(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.UserOn("n1", "split")
+		nodes[1].Connect(Bob, "desk").Add(u)
+		n.Losing(func(from, to string, _ *messages.Envelope) bool { return from == "n3" || to == "n3" })
+		for _, p := range nodes[:2] {
+			p.Cluster().SetMembers([]topology.Member{nodes[0].Self, nodes[1].Self})
+		}
+		nodes[2].Cluster().SetMembers([]topology.Member{nodes[2].Self})
+		Wait(time.Second)
+		nodes[0].MustPublish(u, nodes[0].Busy())
+		nodes[2].MustPublish(u, Note("other side"))
+		Wait(20 * time.Second)
+		n.Losing(nil)
+		n.Members("n1", "n2", "n3")
+		for range 4 {
+			for _, id := range []string{"n1", "n2"} {
+				nodes[2].Cluster().Suspect(id, true)
+				nodes[2].Cluster().Suspect(id, false)
+			}
+		}
+		Wait(20 * time.Second)
+		for _, p := range nodes[:2] {
+			if s := p.MustRead(Bob, u); s.State.Availability != presence.Busy || s.State.Note.Content != "other side" {
+				t.Errorf("read through %s: %+v", p.ID, s.State)
+			}
+		}
+	})
+}
+
+// A node hands its users over and dies before their watchers get its request to register again.
+func TestWatchersRecoverIfALeavingNodesReleaseIsLost(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.UserOn("n2", "pub")
+		d := nodes[2].Connect(Bob, "desk")
+		d.Add(u)
+		Wait(time.Second)
+		n.Losing(func(from, to string, e *messages.Envelope) bool {
+			return from == "n2" && to == "n3" && len(e.Notifies) > 0
+		})
+		n.Members("n1", "n2-", "n3")
+		n.Settle()
+		n.KillNode("n2")
+		n.Members("n1", "n3")
+		Wait(4 * time.Second)
+		nodes[0].MustPublish(u, nodes[0].Busy())
+		Wait(time.Second)
+		d.Wants(u, presence.Busy, presence.ActInACall)
+	})
+}

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+
+	"rollcall/cmd/internal/help"
+	"rollcall/internal/testkit"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the pages of settings and commands in docs/reference")
+
+func TestReferenceOfSettings(t *testing.T) {
+	var b strings.Builder
+	b.WriteString("# Settings\n\nEach is a key of the [configuration file](../operations.md#configuration), a flag of `rollcall serve`, and a variable: " +
+		"`public-url`, `--public-url`, `ROLLCALL_PUBLIC_URL`.\n")
+	heading := ""
+	for _, f := range allCommands().DefaultCmd.Flags {
+		group := "General"
+		if f.Group != nil {
+			group = strings.TrimSuffix(f.Group.Title, ":")
+		}
+		if group != heading {
+			heading = group
+			fmt.Fprintf(&b, "\n## %s\n\n| setting | default | meaning |\n|---|---|---|\n", heading)
+		}
+		writeFlag(&b, f.Name, f)
+	}
+	testkit.ReferencePage(t, "settings.md", b.String(), *rewrite)
+}
+
+func TestReferenceOfCommands(t *testing.T) {
+	var b strings.Builder
+	b.WriteString("# Commands\n\n`rollcall help COMMAND` prints the same.\n")
+	root := allCommands()
+	for _, command := range root.Children {
+		writeCommand(&b, "rollcall", command, root.DefaultCmd)
+	}
+	testkit.ReferencePage(t, "commands.md", b.String(), *rewrite)
+}
+
+func writeCommand(b *strings.Builder, parent string, command, serve *kong.Node) {
+	if command.Hidden {
+		return
+	}
+	path, program := parent+" "+command.Name, "rollcall"
+	if strings.HasSuffix(parent, "loadtest") {
+		program = parent
+	}
+	fmt.Fprintf(b, "\n## %s\n\n%s\n", path, testkit.Markdown(help.Description(command)))
+	if examples := help.Examples(program, command); len(examples) > 0 {
+		fmt.Fprintf(b, "\n```sh\n%s\n```\n", strings.Join(examples, "\n"))
+	}
+	flags := command.Flags
+	if len(flags) >= len(serve.Flags) {
+		b.WriteString("\nIt takes all [settings](settings.md) as flags.\n")
+		flags = slices.DeleteFunc(slices.Clone(flags), func(f *kong.Flag) bool {
+			return slices.ContainsFunc(serve.Flags, func(setting *kong.Flag) bool { return setting.Name == f.Name })
+		})
+	}
+	if len(command.Positional)+len(flags) > 0 {
+		b.WriteString("\n| argument or flag | default | meaning |\n|---|---|---|\n")
+	}
+	for _, argument := range command.Positional {
+		fmt.Fprintf(b, "| `%s` | %s | %s |\n", argument.Summary(), testkit.Markdown(argument.Default), testkit.Markdown(argument.Help))
+	}
+	for _, f := range flags {
+		writeFlag(b, "--"+f.Name, f)
+	}
+	for _, child := range command.Children {
+		writeCommand(b, path, child, serve)
+	}
+}
+
+func writeFlag(b *strings.Builder, name string, f *kong.Flag) {
+	if !f.Hidden {
+		fmt.Fprintf(b, "| `%s` | %s | %s |\n", name, testkit.Markdown(f.Default), testkit.Markdown(kong.DefaultHelpValueFormatter(f.Value)))
+	}
+}

@@ -1,0 +1,9 @@
+package backup_test
+
+import (
+	"testing"
+
+	"rollcall/persistence/internal/storekit"
+)
+
+func TestMain(m *testing.M) { storekit.Main(m) }

@@ -1,0 +1,46 @@
+package storekit
+
+import (
+	"rollcall/internal/testkit"
+	"rollcall/persistence"
+	"rollcall/persistence/internal/badgerdb"
+	"rollcall/persistence/internal/datadir"
+	"rollcall/persistence/internal/faults"
+	"rollcall/persistence/internal/feed"
+	"rollcall/persistence/internal/quarantine"
+	"rollcall/persistence/internal/reader"
+	"rollcall/persistence/internal/users"
+	"rollcall/persistence/internal/writer"
+)
+
+// The functions of this file return the unexported parts of the facade, for the tests of those parts.
+
+func ConfigOf(s *persistence.Store) *persistence.Config {
+	return testkit.Field[persistence.Config](s, "cfg")
+}
+
+func DatabaseOf(s *persistence.Store) *badgerdb.DB { return *testkit.Field[*badgerdb.DB](s, "db") }
+
+func FailureOf(s *persistence.Store) *datadir.Failure {
+	return *testkit.Field[*datadir.Failure](s, "failure")
+}
+
+func FeedOf(s *persistence.Store) *feed.Log { return *testkit.Field[*feed.Log](s, "feed") }
+
+func GuardOf(s *persistence.Store) *datadir.Guard { return *testkit.Field[*datadir.Guard](s, "guard") }
+
+func QuarantineOf(s *persistence.Store) *quarantine.Area {
+	return *testkit.Field[*quarantine.Area](s, "quarantine")
+}
+
+func ReaderOf(s *persistence.Store) *reader.Reader {
+	return *testkit.Field[*reader.Reader](s, "reader")
+}
+
+func UsersOf(s *persistence.Store) *users.Table { return *testkit.Field[*users.Table](s, "users") }
+
+func WriterOf(s *persistence.Store) *writer.Writer {
+	return *testkit.Field[*writer.Writer](s, "writer")
+}
+
+func FaultsOf(c *persistence.Config) *faults.Set { return testkit.Field[faults.Set](c, "faults") }
