@@ -12,8 +12,7 @@ import (
 	"rollcall/presence"
 )
 
-// view is what a node says about the cluster: the parts of /admin/v1/cluster
-// that are needed here.
+// view holds the fields of /admin/v1/cluster that the tests need.
 type view struct {
 	Self      string   `json:"self"`
 	Epoch     uint64   `json:"epoch"`
@@ -30,7 +29,7 @@ type view struct {
 
 type member struct {
 	ID, State, Zone, Addr, URL string
-	Admitted                   bool // it has proved that it is one, and takes part in the node's table
+	Admitted                   bool // the member has proved its identity, and is in the node's shard table
 	Incarnation                uint64
 	Roles                      []string
 	Leaving, SlowDisk          bool
@@ -52,7 +51,7 @@ func (n *node) view() (view, error) {
 	return v, nil
 }
 
-// drain asks the node to hand over what it has, and to end then.
+// drain asks the node to hand over its users and clients, and then to exit.
 func (n *node) drain() error {
 	_, err := fetch(context.Background(), n.http, n.admin("/admin/v1/drain"), &request{json: "{}"})
 	if err != nil {
@@ -61,8 +60,7 @@ func (n *node) drain() error {
 	return nil
 }
 
-// live are the members that take part: a suspect one does until it is dead, one
-// that has not proved itself does not.
+// live returns the members that are in the shard table. A suspect is among them until it is dead.
 func (v *view) live() []string {
 	var ids []string
 	for _, m := range v.Members {
@@ -76,8 +74,7 @@ func (v *view) live() []string {
 // serving counts the shards that the node answers for.
 func (v *view) serving() int { return v.Shards.Served + v.Shards.Held }
 
-// table is who owns what, worked out from the members as the node does; an error
-// if the node has come to another result.
+// table computes the shard table from the members. It returns an error if the node has another one.
 func (v *view) table() (*topology.Table, error) {
 	var list []topology.Member
 	for _, m := range v.Members {

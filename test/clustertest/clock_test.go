@@ -39,7 +39,7 @@ const (
 	movedVariable = "\n// Moved is by how many ns the clock is ahead.\nvar Moved atomic.Int64\n"
 )
 
-// mover is a file of cmd/node that is there in this build only.
+// mover is a file of cmd/node that exists only in this build.
 const mover = `package main
 
 import (
@@ -70,7 +70,7 @@ func init() {
 var started = time.Now()
 `
 
-// builtClocked is the program whose clock can be set, built once per run.
+// builtClocked builds, once per run, the program whose clock can be set.
 var builtClocked = sync.OnceValues(func() (string, error) {
 	if *clocked != "" {
 		return *clocked, nil
@@ -87,13 +87,13 @@ var builtClocked = sync.OnceValues(func() (string, error) {
 	return buildWith(overlay, inRepository("bin", "node-clocked"))
 })
 
-// folder is where a package's files are.
+// folder returns the directory of a package's files.
 func folder(path string) (string, error) {
 	out, err := exec.Command("go", "list", "-f", "{{.Dir}}", path).Output()
 	return strings.TrimSpace(string(out)), err
 }
 
-// overlayClock writes what go build -overlay is to replace.
+// overlayClock writes the files that go build -overlay replaces.
 func overlayClock(dir string) (string, error) {
 	std, err := folder("time")
 	if err != nil {
@@ -115,8 +115,7 @@ func overlayClock(dir string) (string, error) {
 	return writeOverlay(dir, map[string]string{was: is, filepath.Join(own, "mover.go"): mover})
 }
 
-// writeOverlay writes into a directory what go build -overlay is to read instead
-// of files, or beside them.
+// writeOverlay writes into a directory the files that go build -overlay replaces or adds.
 func writeOverlay(dir string, files map[string]string) (string, error) {
 	var errs []error
 	instead := map[string]string{}
@@ -160,7 +159,7 @@ func (c *cluster) writeClock(name string, ahead time.Duration, percent int) erro
 func (p *scene) setClock(name string, ahead time.Duration, percent int) error {
 	if n, err := p.cluster.node(name); err == nil {
 		p.begin(n)
-		p.split = true // what is ahead may be refused for a while
+		p.split = true // a write from the future may be refused for a while
 	}
 	if percent > 0 {
 		ahead = p.ahead[name]
@@ -176,7 +175,7 @@ func (p *scene) setClock(name string, ahead time.Duration, percent int) error {
 	return testkit.Poll(5*time.Second, func() error { return n.shows(ahead) })
 }
 
-// shows is whether the node's clock is so far ahead, by the date of its answers.
+// shows checks by the Date header that the node's clock is ahead by this much.
 func (n *node) shows(ahead time.Duration) error {
 	res, err := n.http.Get("http://" + n.address(clientPort) + "/livez")
 	if err != nil {
@@ -193,7 +192,7 @@ func (n *node) shows(ahead time.Duration) error {
 	return nil
 }
 
-// unfit starts a node that must keep out of the others' way, and say why.
+// unfit starts a node that must take no part in the cluster, and must report why.
 func (p *scene) unfit(n *node, most time.Duration) error {
 	if err := n.start(p.cluster.programOf(n)); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// cluster is the nodes of one scenario.
+// cluster holds the nodes of one scenario.
 type cluster struct {
 	net     *network
 	issuer  *issuer
@@ -30,7 +30,7 @@ type cluster struct {
 	roles map[string]string // of nodes that have one only, by name
 	disks []disk            // of nodes that have one of their own
 
-	delays map[string]time.Duration // of what nodes send, by name
+	delays map[string]time.Duration // the delay of each node's packets, by name
 
 	releases map[string]string // the commit whose program a node runs, by name; none: today's program
 	oldest   string            // the oldest release that any node runs at some time
@@ -68,7 +68,7 @@ func newCluster(net *network, dir string, s *script) (*cluster, error) {
 	return c, err
 }
 
-// programOf is what a node runs when it is started.
+// programOf returns the program that a node runs at its next start.
 func (c *cluster) programOf(n *node) string {
 	if commit := c.releases[n.name]; commit != "" {
 		return releasedProgram(commit, "node")
@@ -154,7 +154,7 @@ func (c *cluster) prepare(number int, name, label, secrets string) (*node, error
 	return n, nil
 }
 
-// drainTime is what a node has for handing over what it holds, when told to end.
+// drainTime is the time that a node has for its handover.
 const drainTime = 15 * time.Second
 
 // form starts the first nodes and waits until they are one cluster.
@@ -172,8 +172,7 @@ func (c *cluster) form(size int) error {
 	return c.agreed(maxWait)
 }
 
-// agreed waits until every node that can be reached is ready, and lists those
-// that live and nobody else, and has nothing to hand over any more.
+// agreed waits until every reachable node is ready, lists exactly the live members, and has finished all handovers.
 func (c *cluster) agreed(most time.Duration) error { return c.listing(most, true) }
 
 // listing is agreed; unless settled is asked for, shards may be on their way.
@@ -208,8 +207,7 @@ func (c *cluster) listing(most time.Duration, settled bool) error {
 	})
 }
 
-// gateways are the addresses of all nodes that serve clients, in the order in
-// which they came.
+// gateways returns the addresses of all nodes that serve clients, in the order in which they were added.
 func (c *cluster) gateways() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -222,7 +220,7 @@ func (c *cluster) gateways() []string {
 	return list
 }
 
-// nameOf is the node with an address of gateways.
+// nameOf returns the name of the node that has one of the addresses of gateways.
 func (c *cluster) nameOf(server string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -234,7 +232,7 @@ func (c *cluster) nameOf(server string) string {
 	return server
 }
 
-// reachable are the nodes that can be expected to answer.
+// reachable returns the nodes that should answer.
 func (c *cluster) reachable() []*node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -252,7 +250,7 @@ const (
 	gatewayRole  = "gateway"
 )
 
-// answering are those of them that serve clients.
+// answering returns the reachable nodes that serve clients.
 func (c *cluster) answering() []*node {
 	return slices.DeleteFunc(c.reachable(), func(n *node) bool { return n.role == presenceRole })
 }
@@ -306,7 +304,7 @@ func (c *cluster) close() error {
 	return errors.Join(errs...)
 }
 
-// faults are what no log of a node may have.
+// faults returns the lines that must not be in any node's log.
 func (c *cluster) faults() []string {
 	var out []string
 	for _, n := range c.nodes {
@@ -319,7 +317,7 @@ func (c *cluster) faults() []string {
 	return out
 }
 
-// keepLogs copies the logs to where the flag says.
+// keepLogs copies the logs to the directory of the flag -clustertest.logs.
 func (c *cluster) keepLogs(scenario string) error {
 	if *logsTo == "" {
 		return nil

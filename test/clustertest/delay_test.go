@@ -17,8 +17,8 @@ type cable struct {
 	wg   sync.WaitGroup
 }
 
-// lay makes a cable, with the names of a pair of veth devices. What the node sends
-// arrives so long later, and up to a tenth more.
+// lay creates a pair of veth devices with the given names. The node's packets arrive after the delay, plus up to a
+// tenth.
 func (h *host) lay(delay time.Duration) error {
 	here, err := openTap(h.space)
 	if err != nil {

@@ -72,7 +72,7 @@ func (n *node) corrupt(how string) error {
 	return os.WriteFile(name, text, 0o600)
 }
 
-// largest is the file with the most data: a table, or the log before there is one.
+// largest returns the file with the most data: a table, or the log if there is no table yet.
 func (n *node) largest() (name string, text []byte, err error) {
 	for _, pattern := range []string{"*.sst", "*.mem"} {
 		names, _ := filepath.Glob(filepath.Join(n.data, "badger", pattern)) // the pattern is good
@@ -92,10 +92,10 @@ func (n *node) largest() (name string, text []byte, err error) {
 	return "", nil, fmt.Errorf("%s has stored nothing that could be damaged", n.name)
 }
 
-// used is the size without the zeros that a log ends with.
+// used returns the size of a file without the zeros at the end of a log.
 func used(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 
-// refuses starts a node that must not run on what it has, and say what to do.
+// refuses starts a node that must refuse its data directory, and must name the remedy.
 func (n *node) refuses(program string) error {
 	before := len(n.text())
 	if err := n.start(program); err != nil {
@@ -158,7 +158,7 @@ func (n *node) breakDisk(most time.Duration) (time.Duration, error) {
 	return time.Since(began), n.fate()
 }
 
-// fate is what is wrong with how a node ended whose disk has failed.
+// fate returns an error unless a node whose disk has failed has exited as it should.
 func (n *node) fate() error {
 	err := n.exit()
 	if err == nil {

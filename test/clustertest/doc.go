@@ -25,7 +25,7 @@
 //     missing from a complete backup. The seed chooses the faults and the writes.
 //   - soak_test.go injects faults into one cluster for a long time, and also checks
 //     memory and disk usage.
-//   - anybody_test.go makes the random valid calls of package calls, and then checks
+//   - random_test.go makes the random valid calls of package calls, and then checks
 //     the state that they leave behind.
 //
 // If a scenario sets clocks, the nodes are built with a replacement for time.Now, so

@@ -115,7 +115,7 @@ func (p *scene) mend(n *node) error {
 	return err
 }
 
-// stop tells a node to end: what it has must be with others before it does.
+// stop tells a node to exit, and checks that it has first handed everything over.
 func (p *scene) stop(n *node, tell func() error) error {
 	p.begin(n)
 	p.down[n.name] = true
@@ -139,7 +139,7 @@ func (p *scene) start(nodes []*node, apart time.Duration, more ...string) error 
 		p.all = true
 	}
 	p.feed.renewed()
-	p.split = p.split || len(p.down) > 1 // what only a late one has may have been read before
+	p.split = p.split || len(p.down) > 1 // data that only a late node has may have been read before
 	for i, n := range nodes {
 		if i > 0 {
 			pause(p.t.Context(), apart)
@@ -164,8 +164,7 @@ func (p *scene) start(nodes []*node, apart time.Duration, more ...string) error 
 	return errors.Join(p.running(), err) // the others agree without one that has ended
 }
 
-// part makes a node and all others lose what they send each other; clients
-// reach all of them.
+// part drops all packets between a node and the others. Clients still reach all nodes.
 func (p *scene) part(n *node) error {
 	p.begin(n)
 	p.split = true
@@ -219,7 +218,7 @@ func (p *scene) free(n *node) error {
 	return err
 }
 
-// lowTime is for a node to notice how full its disk is.
+// lowTime is the time that a node needs to notice its free space.
 const lowTime = 5 * time.Second
 
 func (n *node) saying(words string) func() error {

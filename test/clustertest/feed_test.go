@@ -109,7 +109,7 @@ func (f *feedReader) follow(ctx context.Context, gateway string) {
 	}
 }
 
-// pause waits, or not, if the context ends. It is for the length of a fault, the pace of load and a client's delay
+// pause waits for a time, or until ctx is done. Use it for the length of a fault, the pace of load and a client's delay
 // before a retry. testkit.Poll waits for conditions.
 func pause(ctx context.Context, d time.Duration) {
 	select {
@@ -118,8 +118,8 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// line takes one; an older version behind a newer one on the same connection,
-// and not said to be late, is a problem.
+// line handles one line. An older version after a newer one on the same connection is a fault, unless the line is marked
+// as late.
 func (f *feedReader) line(gateway string, text []byte, newest map[int]presence.Version) {
 	if len(text) == 0 {
 		return // a sign of life
@@ -157,8 +157,7 @@ func (f *feedReader) line(gateway string, text []byte, newest map[int]presence.V
 	}
 }
 
-// resync begins anew, from what is kept: no scenario lasts so long that anything
-// may be forgotten.
+// resync starts again from the oldest retained change. No scenario lasts long enough for changes to be dropped.
 func (f *feedReader) resync(problem string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -170,8 +169,7 @@ func (f *feedReader) resync(problem string) {
 	f.problems = append(f.problems, problem)
 }
 
-// renewed says that a node has lost its disk or was started again: it may not
-// know a token's giver.
+// renewed notes that a node has lost its disk or was restarted, so it may not know the issuer of a token.
 func (f *feedReader) renewed() {
 	if f == nil {
 		return // before there were users
@@ -181,12 +179,11 @@ func (f *feedReader) renewed() {
 	f.mayAsk = true
 }
 
-// nobodyYet is the version of users of whom nothing was ever published.
+// nobodyYet is the version of a user who has never published.
 const nobodyYet = 1
 
-// untold finds what watchers have seen of users and the feed has not told, or
-// has told otherwise. Every state must be in it, none may be skipped; what is
-// shown anew under the version of a policy is no other state.
+// untold returns the states that watchers have seen and that the feed lacks or has differently. A state that is repeated
+// under the version of a policy does not count.
 func untold(entries map[shownAs]shown, sights []sight, policies map[presence.Version]bool) []string {
 	var out []string
 	done := map[shownAs]bool{}

@@ -21,9 +21,8 @@ func (p *scene) flap(n *node, d time.Duration) error {
 	return nil
 }
 
-// unmoved is whether every shard stayed with the nodes that keep it. One that was
-// copied to another, because its node was taken for dead, is removed there when
-// the node is back, or still is to be.
+// unmoved checks that every shard has stayed on its nodes. A shard that was copied while its node was taken for dead is
+// removed again after the node's return, or is still waiting for that.
 func (p *scene) unmoved() error {
 	p.figures.moves = 0
 	for _, n := range p.cluster.nodes {

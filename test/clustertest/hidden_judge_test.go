@@ -13,7 +13,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// take makes a change at any node, and looks at what has come of it.
+// take makes a change at any node, and checks its effects.
 func (h *hidden) take(t *turn) {
 	h.count++
 	n := pickOne(h.random, h.nodes()...)
@@ -34,7 +34,7 @@ func (h *hidden) take(t *turn) {
 	h.settle(before, t.String())
 }
 
-// patiently asks again what a node cannot answer yet.
+// patiently repeats a request that a node cannot answer yet.
 func (h *hidden) patiently(f func() error) (err error) {
 	_ = testkit.Poll(maxWait, func() error { // err is its last error
 		err = f()
@@ -46,8 +46,8 @@ func (h *hidden) patiently(f func() error) (err error) {
 	return err
 }
 
-// settle waits until every lookout shows what it must. What they were told meanwhile
-// is either that or what was right before. Then everybody asks at some surface.
+// settle waits until every lookout shows the right state. Each state received meanwhile must be the right one or the
+// previous one. Then every viewer reads through some surface.
 func (h *hidden) settle(before *world, after string) {
 	err := testkit.Poll(maxWait, func() error {
 		for _, l := range h.lookouts {
@@ -101,9 +101,8 @@ func (h *hidden) called(v *someone, name string) *someone {
 	return nil
 }
 
-// wrong says what of an item is not as the world has it; empty if all is. An answer
-// to a question has no version where something is hidden, and only there people see
-// more of themselves than others do.
+// wrong describes how an item differs from the model, or returns "". In a read, a hidden user has no version, and users
+// see more of themselves than others do.
 func (h *hidden) wrong(w *world, v, p *someone, i *shownItem, answer bool) string {
 	want, hidden := w.sees(v, p)
 	if v == p && !answer {
@@ -149,7 +148,7 @@ func (h *hidden) ask(after string) {
 // open asks at a surface, and compares.
 func (h *hidden) open(n *node, o *opening, v *someone, people []*someone, after string) {
 	var problems []string
-	_ = testkit.Poll(maxWait, func() error { // what stays is in problems
+	_ = testkit.Poll(maxWait, func() error { // a lasting difference is recorded in problems
 		if problems = h.compare(n, o, v, people); o.follows() && v.allows(o.all...) {
 			return few(problems)
 		}
@@ -162,7 +161,7 @@ func (h *hidden) open(n *node, o *opening, v *someone, people []*someone, after 
 	}
 }
 
-// compare says what is wrong with a surface's answer.
+// compare describes the faults in a surface's answer.
 func (h *hidden) compare(n *node, o *opening, v *someone, people []*someone) []string {
 	a := &asker{h.t.Context(), h.cluster.http, h.address(n), v, h.token(v)}
 	var items []*shownItem
@@ -192,8 +191,8 @@ func (h *hidden) compare(n *node, o *opening, v *someone, people []*someone) []s
 	return problems
 }
 
-// feeds compares each tenant's feed of changes: the newest of every person, whoever
-// is blocked, and nobody else's.
+// feeds checks each tenant's change feed. It must have the newest state of each of the tenant's users, regardless of
+// blocks, and no other user.
 func (h *hidden) feeds() {
 	for _, tenant := range h.tenants {
 		n, reader := pickOne(h.random, h.nodes()...), administrator(tenant)

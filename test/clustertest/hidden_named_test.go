@@ -20,7 +20,7 @@ const (
 	namedChanges = "POST /v1/changes"
 )
 
-// follows tells whether an opening gives what watchers get, a moment after a change.
+// follows reports whether an opening returns the states of watchers, which lag a moment behind a change.
 func (o *opening) follows() bool {
 	return o.name == namedEvents || o.name == namedChanges || o.name == watchedGroup
 }

@@ -91,7 +91,7 @@ func (g *graphItem) item() *shownItem {
 	return i
 }
 
-// opening is a surface that answers a question about people, in their order.
+// opening is a route or frame that returns the presence of users, in the order of the request.
 type opening struct {
 	name string
 	near bool     // for people of one's own tenant only
@@ -100,7 +100,7 @@ type opening struct {
 	ask  func(a *asker, people []*someone) ([]*shownItem, error)
 }
 
-// asker is somebody who asks a node.
+// asker is a viewer who asks a node.
 type asker struct {
 	ctx   context.Context
 	http  *http.Client

@@ -16,10 +16,9 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// TestClusterHidden changes by chance what people say, whom they block and what
-// their tenants allow, at three nodes of which one is restarted and one killed. After
-// each change every surface, at every node, tells everybody what a plain model says, and
-// on the way there nobody was told anything that is neither the old nor the new.
+// TestClusterHidden makes random changes of states, blocks and policies at three nodes, of which one is restarted and
+// one killed. After each change, every surface of every node must agree with a plain model. Until then, a viewer may get
+// only the old or the new state.
 func TestClusterHidden(t *testing.T) {
 	net := newNetwork(t)
 	began := time.Now()
@@ -45,7 +44,7 @@ func TestClusterHidden(t *testing.T) {
 	}
 }
 
-// hidden is one story of who sees what.
+// hidden is one run of that test.
 type hidden struct {
 	t        *testing.T
 	cluster  *cluster
@@ -130,7 +129,7 @@ func (h *hidden) token(s *someone) string { return h.cluster.issuer.sign(s.tenan
 
 func (h *hidden) address(n *node) string { return strings.TrimSuffix(n.url("/"), "/") }
 
-// nodes are those that run.
+// nodes returns the running nodes.
 func (h *hidden) nodes() (up []*node) {
 	for _, n := range h.cluster.nodes {
 		if n != h.down {
@@ -176,8 +175,8 @@ func (h *hidden) without(s syscall.Signal) {
 	h.settle(h.world, back.name+" is back")
 }
 
-// late hides somebody from a viewer while something new is on its way there. Half of
-// the connections come back, to the others it is sent again.
+// late hides a user from a viewer while a new state is on its way there. Half of the connections are resumed, and the
+// others get a resend.
 func (h *hidden) late() {
 	var p, v *someone
 	for range 100 {

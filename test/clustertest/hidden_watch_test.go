@@ -26,7 +26,7 @@ const (
 	eventStream = "/v1/events"
 )
 
-// lookout watches everybody, for somebody, through one surface.
+// lookout watches all users through one surface, as one viewer.
 type lookout struct {
 	who                *someone
 	token, surface, id string
@@ -50,7 +50,7 @@ type lookout struct {
 
 func (l *lookout) String() string { return fmt.Sprintf("%s of %s", l.surface, l.who) }
 
-// news is what comes, whatever the surface.
+// news is a message from any surface.
 type news struct {
 	Type, Session, URL, Code, Message string
 	Seq                               uint64
@@ -259,7 +259,7 @@ func (l *lookout) lost() bool {
 	}
 }
 
-// heard gives what was told since the last look.
+// heard returns the items received since the last call.
 func (l *lookout) heard() []*shownItem {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// someone is a person or an application of a tenant.
+// someone is a user or an application of a tenant.
 type someone struct {
 	tenant      string
 	number      int
@@ -27,7 +27,7 @@ func (s *someone) String() string {
 	return fmt.Sprintf("%s %d of %s", kind, s.number, s.tenant[len(s.tenant)-1:])
 }
 
-// nameFor is what somebody calls them.
+// nameFor returns the id by which a viewer refers to them.
 func (s *someone) nameFor(v *someone) string {
 	if v.tenant == s.tenant {
 		return userMRI(s.number)
@@ -47,7 +47,7 @@ func (s *someone) allows(any ...string) bool {
 	return slices.ContainsFunc(any, func(p string) bool { return slices.Contains(has, p) })
 }
 
-// seenAs is what one is told of somebody, in the same form by every surface.
+// seenAs is a user's presence as a viewer gets it, in one form for all surfaces.
 type seenAs struct{ availability, activity, note, place string }
 
 var (
@@ -55,13 +55,13 @@ var (
 	unknown = seenAs{availability: "PresenceUnknown", activity: "PresenceUnknown"}
 )
 
-// said is what a person has published.
+// said holds a user's published sources.
 type said struct {
 	session, note, place string // the session is availability/activity
 	away                 bool   // appears offline by choice
 }
 
-// others is what those see who may see all.
+// others returns the view of a viewer who may see everything.
 func (s said) others() seenAs {
 	seen := seenAs{"Offline", "Offline", s.note, s.place}
 	if s.session != "" && !s.away {
@@ -70,7 +70,7 @@ func (s said) others() seenAs {
 	return seen
 }
 
-// own is what the person sees.
+// own returns the user's own view.
 func (s said) own() seenAs {
 	seen := s.others()
 	if s.session != "" && s.away {
@@ -98,8 +98,7 @@ func (t terms) lets(tenant string) bool {
 	return true
 }
 
-// world is all that decides who sees what, in plain words: no line of the product's
-// decision is in it.
+// world is the model of who sees what. It shares no code with the product.
 type world struct {
 	people []*someone
 	terms  map[string]terms
@@ -111,7 +110,7 @@ func (w *world) copied() *world {
 	return &world{w.people, maps.Clone(w.terms), maps.Clone(w.blocks), maps.Clone(w.said)}
 }
 
-// sees is what somebody must be told of a person, and whether anything is hidden.
+// sees returns the presence that a viewer must get, and whether any of it is hidden.
 func (w *world) sees(v, p *someone) (seen seenAs, hidden bool) {
 	theirs, ours := w.terms[p.tenant], w.terms[v.tenant]
 	switch {
@@ -125,8 +124,7 @@ func (w *world) sees(v, p *someone) (seen seenAs, hidden bool) {
 	return w.said[p.number].others(), false
 }
 
-// turn is a change that a person or an administrator makes: a request, and what comes
-// of it.
+// turn is a change by a user or an administrator: a request, and its effect on the model.
 type turn struct {
 	by     *someone
 	method string

@@ -92,10 +92,9 @@ func feasiblePlan(t *testing.T, seed uint64) *orderPlan {
 	return plan
 }
 
-// TestClusterAnybody makes legal calls of every kind at three nodes, with faults
-// between them: the plan of a seed, of one after the other for as long as it is
-// told, or one that is played again. Then it looks at what they have left.
-func TestClusterAnybody(t *testing.T) {
+// TestClusterRandomCalls makes legal calls of every kind at three nodes, with faults between them, and then checks the
+// state that they have left. It plays one seed, consecutive seeds for a given time, or a saved plan.
+func TestClusterRandomCalls(t *testing.T) {
 	r := &rehearsal{t: t, net: newNetwork(t), without: regexp.MustCompile("(?i)" + *anybodyWithout)}
 	if *anybodyPlan != "" {
 		r.again(*anybodyPlan)
@@ -111,8 +110,8 @@ func TestClusterAnybody(t *testing.T) {
 	}
 }
 
-// possible are the faults that can be made on this machine. Each fault that
-// cannot is reported as a skipped subtest, which fails in CI.
+// possible returns the faults that this machine can inject. Each other one is reported as a skipped subtest, which fails
+// in CI.
 func possible(t *testing.T) []string {
 	all := []string{calls.Restart, calls.Kill, calls.Drain}
 	add := func(fault, lack string) {
@@ -167,7 +166,7 @@ func TestDiskLosesUnsyncedData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = detach(d.dir) }() // the test has said what is wrong
+	defer func() { _ = detach(d.dir) }() // the test has reported the fault
 	name := filepath.Join(d.dir, "log")
 	f, err := os.Create(name)
 	if err != nil {

@@ -60,7 +60,7 @@ func TestWatcherWithAWrongFinalStateIsFound(t *testing.T) {
 	shut := map[presence.Version]bool{8: true, 4: true}
 	expect(t, unequal([]standing{{1, 2, item{8, calm}}}, truth, shut))
 	expect(t, unequal([]standing{{1, 2, item{8, onPhone}}}, truth, shut), "of user 2") // another state than is read
-	expect(t, unequal([]standing{{1, 2, item{4, calm}}}, truth, shut), "of user 2")    // older than what is read
+	expect(t, unequal([]standing{{1, 2, item{4, calm}}}, truth, shut), "of user 2")    // older than the version that is read
 }
 
 func TestLostPublishIsFound(t *testing.T) {

@@ -9,8 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// item is a user's presence at one place: as a node reads it, or as a watcher
-// has it.
+// item is a user's presence as a node reads it, or as a watcher has it.
 type item struct {
 	version presence.Version
 	state   shown
@@ -18,7 +17,7 @@ type item struct {
 
 func (i item) String() string { return fmt.Sprintf("%s (%s)", i.state, i.version) }
 
-// standing is what one watcher has of one user.
+// standing is one watcher's latest state of one user.
 type standing struct {
 	watcher, user int
 	has           item
@@ -61,8 +60,8 @@ func forked(sights []sight) []string {
 	return out
 }
 
-// unequal finds watchers who have something else than what is read. The version
-// of a policy may stand for an older one: who registers anew is shown it.
+// unequal finds the watchers whose state differs from a fresh read. A watcher that has registered again may have the
+// version of a policy in place of an older one.
 func unequal(have []standing, truth map[int]item, policies map[presence.Version]bool) []string {
 	var out []string
 	for _, s := range have {
@@ -77,8 +76,8 @@ func unequal(have []standing, truth map[int]item, policies map[presence.Version]
 	return out
 }
 
-// lost finds users whose last acknowledged publish is not what is read, except
-// where it went down with the node that owned the user, or has faded since.
+// lost finds the users whose last acknowledged publish differs from a fresh read. It excuses a publish that was lost
+// with the user's owner, or that has faded.
 func lost(acks []ack, truth map[int]item, excused func(ack) bool) []string {
 	last := map[int]ack{}
 	for _, a := range acks {
@@ -95,7 +94,7 @@ func lost(acks []ack, truth map[int]item, excused func(ack) bool) []string {
 	return out
 }
 
-// faded is whether who was available has said nothing for so long that it shows.
+// faded reports whether an available user has been silent long enough to be shown as idle.
 func faded(a ack, now item) bool {
 	idle := shown{presence.AvailableIdle, presence.ActInactive}
 	return a.state.availability == presence.Available && now.state == idle &&
@@ -134,8 +133,8 @@ func falseOffline(sights []sight, may func(watcher, user int) bool) []string {
 	return out
 }
 
-// correct is the time from a fault until the last watcher had what was published
-// after it, and nobody lagged more than usual any more; and who that was.
+// correct returns the time from a fault until all watchers had the later publishes and lagged no more than usual. It
+// also returns the last such watcher.
 func correct(acks []ack, sights []sight, fault time.Time) (last time.Duration, who string) {
 	byUser := map[int][]ack{}
 	for _, a := range acks {
@@ -165,7 +164,7 @@ func correct(acks []ack, sights []sight, fault time.Time) (last time.Duration, w
 	return last, who
 }
 
-// reached is when a watcher first had a version or a later one.
+// reached returns the time at which a watcher first had a version or a later one.
 func reached(seen []sight, v presence.Version) (time.Time, bool) {
 	for _, s := range seen {
 		if s.version >= v {
@@ -175,7 +174,7 @@ func reached(seen []sight, v presence.Version) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// served is how long publishes that were due between two moments took.
+// served returns the durations of the publishes that were due between two times.
 func served(acks []ack, from, to time.Time, pick func(ack) bool) []time.Duration {
 	var out []time.Duration
 	for _, a := range acks {
@@ -187,7 +186,7 @@ func served(acks []ack, from, to time.Time, pick func(ack) bool) []time.Duration
 	return out
 }
 
-// part is the value below which so many of a hundred lie, of sorted ones.
+// part returns a percentile of sorted values.
 func percent(sorted []time.Duration, of int) time.Duration {
 	if len(sorted) == 0 {
 		return 0

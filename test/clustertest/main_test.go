@@ -123,7 +123,7 @@ func interruptible(net *network) (done func()) {
 		select {
 		case s := <-signals:
 			progress("%s: removing the network", s)
-			_ = net.close() // what is left, the next run removes
+			_ = net.close() // the next run removes any leftovers
 			os.Exit(1)
 		case <-over:
 		}

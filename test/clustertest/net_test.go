@@ -18,8 +18,8 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// network is where the nodes live: a namespace each, on one bridge that has an
-// address for the test itself; or loopback addresses, when bridged is false.
+// network gives each node a namespace on one bridge, where the test has an address too. If bridged is false, it uses
+// loopback addresses.
 type network struct {
 	name    string // of the bridge, and the beginning of every other name
 	bridged bool
@@ -31,7 +31,7 @@ type network struct {
 	lanes  []*network // parts of this network, each for one cluster at a time
 }
 
-// laneSize is how many addresses a lane has.
+// laneSize is the number of addresses in a lane.
 const laneSize = 10
 
 // lane returns a part of the network with addresses of its own, so that clusters can run side by side.
@@ -44,7 +44,7 @@ func (n *network) lane() *network {
 // address is that of node number i.
 func (n *network) address(i int) string { return fmt.Sprintf("%s.%d", n.subnet, n.offset+i) }
 
-// host is the place of one node. Its addresses stay over restarts.
+// host is the network side of one node. Its addresses outlast restarts.
 type host struct {
 	number int
 	addr   string
@@ -54,8 +54,8 @@ type host struct {
 
 const namespaces = "/run/netns"
 
-// newNetwork makes the bridge, or says why it cannot. The network ends with the test. It is named after the process, so
-// only one test at a time may have one.
+// newNetwork creates the bridge, which ends with the test. The bridge is named after the process, so only one test at a
+// time may have one.
 func newNetwork(t *testing.T) *network {
 	t.Helper()
 	testkit.Slow(t)
@@ -100,7 +100,7 @@ func (n *network) makeBridge(id int) (why string) {
 	return ""
 }
 
-// freeSubnet is a /24 that nobody on this machine has an address of.
+// freeSubnet returns a /24 in which this machine has no address.
 func freeSubnet(id int) string {
 	taken := map[string]bool{}
 	addresses, _ := net.InterfaceAddrs() // none: nothing is taken
@@ -118,8 +118,7 @@ func freeSubnet(id int) string {
 	}
 }
 
-// host makes the place of node number i, or finds it. What it sends is on its way
-// for so long.
+// host returns the host of node number i, and creates it if needed. Its packets have the given delay.
 func (n *network) host(i int, delay time.Duration) (*host, error) {
 	for _, h := range n.hosts {
 		if h.number == i {
@@ -189,8 +188,7 @@ func (n *network) link(h *host, up bool) error {
 	return command("ip", "link", "set", h.space, state)
 }
 
-// cut makes a node lose every packet that comes from another one; what it sends
-// arrives.
+// cut makes a node drop every packet from another one. Its own packets still arrive.
 func (n *network) cut(h, from *host) error { return h.filter("ip saddr " + from.addr + " drop") }
 
 // lose makes a node lose so many of a hundred packets that come to it.
@@ -267,8 +265,7 @@ func run(c *exec.Cmd) error {
 
 var ours = regexp.MustCompile(`^rc([0-9]+)(-n[0-9]+)?$`)
 
-// removeLeftovers takes away what runs of this test have left that are not there
-// any more.
+// removeLeftovers removes the devices and namespaces of test runs that have ended.
 func removeLeftovers() {
 	removeMounts()
 	spaces, _ := os.ReadDir(namespaces) // none, no leftovers

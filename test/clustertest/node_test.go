@@ -25,8 +25,7 @@ const (
 	peerPort   = 27947
 )
 
-// node is one process of cmd/node at a time. Its place, its data and its secrets
-// stay.
+// node runs one process of cmd/node at a time. Its host, data and secrets outlast the process.
 type node struct {
 	name  string
 	host  *host
@@ -47,14 +46,14 @@ type node struct {
 	cut     bool // from everybody
 }
 
-// alive is whether there is a process; it may be paused.
+// alive reports whether the node has a process, which may be paused.
 func (n *node) alive() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.process != nil && n.process.Alive()
 }
 
-// reachable is whether the node can be expected to answer the test.
+// reachable reports whether the node should answer the test.
 func (n *node) reachable() bool {
 	n.mu.Lock()
 	silent := n.paused || n.cut
@@ -140,13 +139,13 @@ func (n *node) healthy(path string) error {
 	return nil
 }
 
-// said is whether the node's log has one of the words.
+// said reports whether the node's log contains one of the texts.
 func (n *node) said(words ...string) bool {
 	text := n.text()
 	return slices.ContainsFunc(words, func(w string) bool { return bytes.Contains(text, []byte(w)) })
 }
 
-// tail is the end of the log without the requests and explanations, of which the test makes many.
+// tail returns the end of the log without the test's many requests and explanations.
 func (n *node) tail(size int) string {
 	text, err := os.ReadFile(n.log)
 	if err != nil {

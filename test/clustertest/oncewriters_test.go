@@ -23,9 +23,8 @@ const (
 	onceWriteTime   = 6 * time.Second        // for one write: above the node's own bound
 )
 
-// onceWriters are people who write down what nobody says again: notes, block lists,
-// and what their endpoints watch. After a write without an answer a once-writer goes
-// on with its next one, which the unanswered write must not replace.
+// onceWriters are users who write values that no client repeats: notes, blocks and watch lists. After an unanswered
+// write a once-writer goes on with its next one, which the unanswered write must not replace.
 type onceWriters struct {
 	cluster *cluster
 	ledger  *ledger
@@ -63,7 +62,7 @@ func (k *onceWriters) close() {
 
 func (k *onceWriters) quiet(calm bool) { k.calm.Store(calm) }
 
-// silent is nil when no write is on its way; only quiet once-writers stay so.
+// silent returns nil if no write is in flight. That lasts only while the writers are quiet.
 func (k *onceWriters) silent() error {
 	if n := k.busy.Load(); n > 0 {
 		return fmt.Errorf("%d once-writers are writing", n)
@@ -90,8 +89,7 @@ func (k *onceWriters) live(writer int, random *rand.Rand) {
 	}
 }
 
-// write makes one write until it is acknowledged; an error says that nobody
-// knows whether it was made.
+// write repeats a refused write until it is acknowledged. An error means that the outcome is unknown.
 func (k *onceWriters) write(p place, turn int) error {
 	value := k.value(p, turn)
 	number := k.ledger.attempt(p, value)
@@ -131,8 +129,7 @@ func listens(gateway string) bool {
 	return !errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// surely is whether an error says that the write was not made: the node has
-// refused it, or was not there.
+// surely reports whether an error proves that the write was not made: the node has refused it, or was unreachable.
 func surely(err error) bool {
 	var r *refusal
 	if errors.As(err, &r) {
@@ -147,7 +144,7 @@ func (k *onceWriters) value(p place, turn int) string {
 	case watchKind:
 		return strings.Join([]string{userMRI(onceWriterFirst + turn), userMRI(onceWriterFirst + turn + 1)}, ",")
 	case blockKind:
-		return userMRI(1<<24 + turn) // nobody of ours
+		return userMRI(1<<24 + turn) // not one of the test's users
 	default:
 		return fmt.Sprintf("note %d", turn)
 	}

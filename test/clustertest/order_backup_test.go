@@ -89,7 +89,7 @@ func (o *orderRound) backUpMidway() {
 	})
 }
 
-// retentionFindings says what is wrong with the directory after each backup.
+// retentionFindings describes the faults in the directory after each backup.
 func retentionFindings(backups []*orderBackup) (findings []orderFinding) {
 	before := ""
 	for _, b := range backups {

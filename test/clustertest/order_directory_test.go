@@ -17,7 +17,7 @@ const (
 	groupCandidates = 3 // people whom all groups take as members
 )
 
-// What a read shows of a token or a key, and of a field of something that does not exist.
+// The texts that a read returns for a token or a key, and for a field of something that does not exist.
 const (
 	accepted    = "accepted"
 	notAccepted = "refused"

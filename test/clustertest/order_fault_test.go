@@ -27,7 +27,7 @@ const (
 	faultLead     = 20 * time.Millisecond // by which the first writers are ahead of a fault
 	connectionAge = 6 * time.Second       // before a long pause; more than clocks may differ
 	minorityTime  = 15 * time.Second      // for the first nodes to be ready after a blackout
-	joinerDelay   = 60 * time.Millisecond // of what a joiner sends, so that a handover is slow enough to aim at
+	joinerDelay   = 60 * time.Millisecond // the delay of a joining node's packets, which makes a handover slow enough to aim at
 )
 
 // orderRound is one fault and the writers around it.

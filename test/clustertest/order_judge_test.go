@@ -12,7 +12,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// outcome is what a writer knows of a write.
+// outcome is a writer's knowledge of a write.
 type outcome int
 
 const (
@@ -198,7 +198,7 @@ func (r *orderRun) judge() {
 	s := newReadings(r.writers, r.readEverywhere)
 	if convergesWithin(r.ctx, convergeTime, s.readWrong) != nil && !r.withoutStandIns() {
 		// Nodes that hold each other down both serve a user, as in a partition.
-		_ = r.cluster.agreed(holdDownWait)                    // what still differs then is a finding
+		_ = r.cluster.agreed(holdDownWait)                    // a difference that remains then is a finding
 		_ = convergesWithin(r.ctx, convergeTime, s.readWrong) // the verdicts have its result
 	}
 	for _, w := range r.writers {

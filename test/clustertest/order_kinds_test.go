@@ -38,7 +38,7 @@ type valueKind struct {
 // valueView is how the values of a kind are read.
 type valueView struct {
 	values int                                    // how many there are besides cleared
-	shows  func(w *orderWriter, value int) string // what read returns after a write
+	shows  func(w *orderWriter, value int) string // the result of read after a write
 	read   func(ctx context.Context, w *orderWriter, n *node) (string, error)
 
 	takesOver bool // read connects as the writer's endpoint, so the writer is closed first

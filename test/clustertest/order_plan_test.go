@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// orderFaultKind is what is done to a node.
+// orderFaultKind is a kind of fault.
 type orderFaultKind string
 
 const (
@@ -41,7 +41,7 @@ func (f orderFault) String() string {
 	return fmt.Sprintf("%s %s for %s", f.kind, f.node, short(f.length))
 }
 
-// orderPlan is what a seed does to its cluster.
+// orderPlan holds the faults of one seed.
 type orderPlan struct {
 	seed    uint64
 	size    int    // the number of nodes at the start

@@ -27,7 +27,7 @@ type rowWrite struct {
 	send  func(ctx context.Context, w *orderWriter) error
 }
 
-// rowIDs are what the nodes have called the things that a writer has made.
+// rowIDs are the ids that the nodes have given to a writer's objects.
 type rowIDs struct {
 	person, group, link string
 	keys                []madeKey

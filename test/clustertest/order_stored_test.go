@@ -49,7 +49,7 @@ const (
 	problemRows    = 'p' // in no backup: that they are written shows only in the reads of problemsKind
 )
 
-// storedKinds is what a backup has.
+// storedKinds holds the kinds of data in a backup.
 type storedKinds struct {
 	elements map[presence.Key]bool // with cleared ones
 	rows     map[byte]bool

@@ -141,7 +141,7 @@ func (r *orderRun) report(err error) string {
 	return b.String()
 }
 
-// orderCounts says how much one or more seeds have done.
+// orderCounts counts the work of one or more seeds.
 type orderCounts struct {
 	seeds, values, acknowledged, unanswered, refused int
 	wrong, tolerated                                 int // values

@@ -57,7 +57,7 @@ type orderWriter struct {
 	steps    []orderStep
 	stop     func() // ends its goroutine; nil: it has none
 
-	// What kinds keep between writes.
+	// The state that kinds keep between writes.
 	state        int // the device's last state
 	socket       *orderSocket
 	etag         string

@@ -33,7 +33,7 @@ func (p *scene) do(st step) error {
 	return fmt.Errorf("the step %s is not played", st.verb)
 }
 
-// before are the steps that name nodes which need not be there.
+// before lists the steps that may name nodes which do not exist yet.
 var before = map[string]func(*scene, step) error{
 	"nodes": func(p *scene, st step) error { return p.cluster.form(st.count) },
 	"disk":  func(p *scene, st step) error { return p.cluster.mount(st.names[0], st.count) },
@@ -154,8 +154,7 @@ func (p *scene) users(count int) error {
 	return testkit.Poll(maxWait, p.crowd.informed)
 }
 
-// hush makes the once-writers stop, until the next look at what is kept, and waits
-// for their answers.
+// hush stops the once-writers until the next check of their values, and waits for their answers.
 func (p *scene) hush() error {
 	p.onceWriters.quiet(true)
 	return testkit.Poll(onceWriteTime+time.Second, p.onceWriters.silent)

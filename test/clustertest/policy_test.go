@@ -54,7 +54,7 @@ func (p *scene) comeOutside(count int) error {
 	return p.obeyed(maxWait)
 }
 
-// abroad is what a user is called in another tenant.
+// abroad returns a user's id as another tenant writes it.
 func abroad(user int) string { return tenantText + "/" + userMRI(user) }
 
 // shutOut tells a node the policy of the crowd's tenant: closed for those
@@ -87,8 +87,8 @@ func (p *scene) shutOut(n *node, closed, dying bool) error {
 
 const policyPath = "/admin/v1/tenants/" + tenantText + "/policy"
 
-// obeyed waits until every node has the policy that was told last and those
-// outside see what they may, from when it was told the first time.
+// obeyed waits until every node has the latest policy, and the watchers of the other tenant see exactly what it allows.
+// The time counts from the policy's first write.
 func (p *scene) obeyed(most time.Duration) error {
 	if p.decided.IsZero() {
 		p.decided = time.Now()
@@ -125,8 +125,7 @@ func (p *scene) policyOf(n *node) (string, error) {
 	return answer.Federation, err
 }
 
-// trespasses are those outside who see what they may not, or do not see what
-// they may.
+// trespasses returns the watchers of the other tenant who see too much or too little.
 func (p *scene) trespasses() []string {
 	have := map[pair]presence.Availability{}
 	for i, o := range p.outsiders {

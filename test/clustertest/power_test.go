@@ -28,14 +28,13 @@ func newDisk(image, dir string, size int) (disk, error) {
 
 func (d disk) mount() error { return command("mount", "-o", "loop", d.image, d.dir) }
 
-// ext4's own way to play a loss of power: from then on nothing is written any
-// more, not even what stands in the journal's buffers.
+// With this, ext4 simulates a loss of power: nothing more is written, not even the journal's buffers.
 const (
 	ext4Shutdown = 0x8004587d
 	noLogFlush   = 2
 )
 
-// lose takes the power away: what the kernel has not written is gone.
+// lose simulates a loss of power. Data that the kernel has not written is lost.
 func (d disk) lose() error {
 	f, err := os.Open(d.dir)
 	if err != nil {
@@ -44,7 +43,7 @@ func (d disk) lose() error {
 	return errors.Join(unix.IoctlSetPointerInt(int(f.Fd()), ext4Shutdown, noLogFlush), f.Close())
 }
 
-// back mounts what is left after lose. Nobody may use the disk.
+// back mounts the disk again after lose. It must not be in use.
 func (d disk) back() error { return errors.Join(unix.Unmount(d.dir, 0), d.mount()) }
 
 // mount gives a node that has no data yet a disk of its own.

@@ -13,7 +13,7 @@ import (
 	"rollcall/presence"
 )
 
-// reader is a user of no connection who looks for the harness itself.
+// reader is the user without a connection as whom the harness reads.
 const reader = 1 << 40
 
 const readTime = 2 * time.Second

@@ -10,11 +10,11 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// readOnlyTime is for how long a node is watched that should take no changes.
+// readOnlyTime is the time for which a node must refuse all changes.
 const readOnlyTime = 5 * time.Second
 
-// readOnly waits until a node refuses changes, and then sees to it that it takes
-// none and answers everybody who reads. The other nodes must be down.
+// readOnly waits until a node refuses changes, and then checks that it accepts none and answers all reads. The other
+// nodes must be down.
 func (p *scene) readOnly(n *node, most time.Duration) error {
 	if others := p.cluster.answering(); len(others) != 1 || others[0] != n {
 		return fmt.Errorf("%s is not the only one that answers", n.name)
@@ -42,8 +42,7 @@ func (p *scene) readOnly(n *node, most time.Duration) error {
 	return few(taken(p.record.acks, began.Add(time.Second))) // answers may have been on their way
 }
 
-// tooFew is nil for the one answer that a change may get where too few nodes
-// could keep it: that it was not made, and may be tried again.
+// tooFew returns nil for the only answer that a change may get while too few nodes could store it: 503 min_copies.
 func tooFew(err error) error {
 	var r *refusal
 	switch {

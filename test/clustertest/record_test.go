@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// shown is what can be seen of a user.
+// shown is a user's visible state.
 type shown struct {
 	availability presence.Availability
 	activity     presence.Activity
@@ -27,7 +27,7 @@ type ack struct {
 	gateway string // node that the user was connected to when it was due
 }
 
-// sight is an item that a watcher was given.
+// sight is an item that a watcher has received.
 type sight struct {
 	watcher, user int
 	at            time.Time
@@ -86,8 +86,7 @@ func (r *record) reconnected(user int, at time.Time) {
 	r.moved[user] = append(r.moved[user], at)
 }
 
-// movedBetween is whether a user lost a connection then, or just before; r.mu is
-// held.
+// movedBetween reports whether a user lost a connection in that period or just before. The caller holds r.mu.
 func (r *record) movedBetween(user int, from, to time.Time) bool {
 	from = from.Add(-time.Second)
 	return slices.ContainsFunc(r.moved[user], func(at time.Time) bool { return !at.Before(from) && !at.After(to) })
@@ -99,7 +98,7 @@ func (r *record) fault() {
 	r.faults++
 }
 
-// faulty is whether the first fault has been.
+// faulty reports whether the first fault has happened.
 func (r *record) faulty() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// figures are what a scenario has measured; zero is not measured.
+// figures are the measurements of a scenario. Zero means not measured.
 type figures struct {
 	scenario    string
-	detect      time.Duration   // until nobody lists the node any more
+	detect      time.Duration   // until no node lists the member
 	serve       []time.Duration // publishes to touched owners, by gateways that could answer
 	moved       []time.Duration // publishes of those whose gateway was touched
 	others      []time.Duration // publishes to owners that were not touched
 	newcomers   []time.Duration // first publishes of users
 	correct     time.Duration
 	settle      time.Duration // until every node had its copies
-	policy      time.Duration // until everybody obeyed the last one
+	policy      time.Duration // until all nodes obeyed the last policy
 	broken      time.Duration // for which a node went on with a broken disk
 	elsewhere   time.Duration // until the clients of a hung node had another
 	relieved    time.Duration // until others served a node's shards
@@ -29,7 +29,7 @@ type figures struct {
 	publishes   int
 	refusals    map[string]int
 	lost        int
-	kept        int // writes that nobody says again
+	kept        int // writes that no client repeats
 	gone        int // of them
 	hops        int // connections of the feed's reader
 	resyncs     int // of it that were promised
@@ -47,7 +47,7 @@ type figures struct {
 	failed      bool
 }
 
-// report is the figures of a run.
+// report holds the figures of a run.
 type report struct {
 	mu   sync.Mutex
 	rows []figures
@@ -105,7 +105,7 @@ func spread(of []time.Duration, percents ...int) string {
 	return strings.Join(append(parts, short(of[len(of)-1])), " / ")
 }
 
-// line is the figures for the progress.
+// line formats the figures for the progress output.
 func (f figures) line() string {
 	var parts []string
 	for i, c := range f.cells()[1:] {
@@ -130,7 +130,7 @@ func short(d time.Duration) string {
 	return fmt.Sprintf("%.1f s", d.Seconds())
 }
 
-// table is the report in Markdown.
+// table formats the report as Markdown.
 func (r *report) table() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,7 +144,7 @@ func (r *report) table() string {
 
 var began = time.Now()
 
-// progress tells whoever waits what goes on.
+// progress prints the current step.
 func progress(form string, args ...any) {
 	fmt.Printf("[%6.1f s] %s\n", time.Since(began).Seconds(), fmt.Sprintf(form, args...))
 }

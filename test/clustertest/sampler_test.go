@@ -34,16 +34,15 @@ func newSampler(nodes func() []*node) *sampler {
 	return s
 }
 
-// overserved is whether the nodes together answer for more shards than there
-// are. Their reports are of slightly different moments, so it is asked twice, the
-// other way round the second time: what moves in between is counted twice in one
-// of them and not at all in the other.
+// overserved reports whether the nodes together serve more shards than exist. Their reports are from slightly different
+// moments, so it asks twice, in opposite orders. A shard that moves meanwhile counts twice in one round and not at all
+// in the other.
 func (s *sampler) overserved(nodes []*node) bool {
 	for range 2 {
 		served := 0
 		slices.Reverse(nodes)
 		for _, n := range nodes {
-			if v, err := n.view(); err == nil { // one that does not answer serves nobody
+			if v, err := n.view(); err == nil { // a node that does not answer serves no shard
 				served += v.serving()
 				s.note(n.name, v.Shards.Handles)
 			}
@@ -65,7 +64,7 @@ func (s *sampler) note(node string, handles []byte) {
 	s.turns.saw(node, &set, time.Now())
 }
 
-// most is how often one shard has changed its owner within a minute.
+// most returns the largest number of owner changes of one shard within a minute.
 func (s *sampler) most() (count int, shard uint16, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,8 +78,8 @@ func (s *sampler) close() time.Duration {
 	return s.sum
 }
 
-// turns are the changes of owner of every shard. One is that a node serves a
-// shard which it did not serve when it was last asked, whoever else does.
+// turns returns the owner changes of every shard. A change counts when a node serves a shard that it did not serve in
+// the previous sample.
 type turns struct {
 	handles map[string]shard.Set // by node
 	begun   map[uint16][]time.Time
@@ -120,11 +119,10 @@ func (t *turns) most() (count int, of uint16, err error) {
 	return count, of, nil
 }
 
-// maxOwnerChanges is how many changes of one shard's owner within a minute are too many:
-// each costs its watchers a registration.
+// maxOwnerChanges limits the owner changes of one shard within a minute. Each costs its watchers a registration.
 const maxOwnerChanges = 3
 
-// calm is whether no shard went to and fro since there are users.
+// calm checks that no shard has moved back and forth since the users were added.
 func (p *scene) calm() error { return judgeTurns(p.watch.most()) }
 
 func judgeTurns(count int, shard uint16, err error) error {

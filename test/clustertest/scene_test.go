@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// scene is a scenario while it is played.
+// scene is a running scenario.
 type scene struct {
 	t           *testing.T
 	script      *script
@@ -27,7 +27,7 @@ type scene struct {
 
 	fault   time.Time            // the first since the last correct
 	last    time.Time            // the latest
-	heal    time.Time            // when it was undone, zero: it was not
+	heal    time.Time            // the end of the fault, or zero
 	touched map[string]bool      // nodes that faults were done to, since the last correct
 	all     bool                 // and all others too: a node was added
 	hit     map[string]bool      // nodes that cannot answer their clients
@@ -37,7 +37,7 @@ type scene struct {
 	dark    map[string]time.Time // when nodes became unable to answer, the last time
 	split   bool                 // nodes that live were apart from one another
 
-	ahead map[string]time.Duration // what clocks are set to
+	ahead map[string]time.Duration // the offsets of the clocks
 
 	newest    int // newcomer
 	outsiders []*outsider
@@ -49,7 +49,7 @@ type scene struct {
 	rounds   int       // of the step crosswrite
 }
 
-// play runs a scenario and gives what it measured and what was wrong.
+// play runs a scenario, and returns its figures and faults.
 func play(t *testing.T, s *script, net *network) (figures, []string) {
 	c, err := newCluster(net, t.TempDir(), s)
 	if err != nil {
@@ -87,7 +87,7 @@ func (p *scene) failed(form string, args ...any) {
 	p.failures = append(p.failures, fmt.Sprintf(form, args...))
 }
 
-// end takes everything down, and shows what helps to understand a failure.
+// end stops everything, and prints the logs after a failure.
 func (p *scene) end() {
 	if p.watch != nil {
 		p.figures.twice = p.watch.close()

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// script is a scenario: what its file says, parsed and checked.
+// script is a parsed and checked scenario.
 type script struct {
 	name  string
 	title string // its first comment
@@ -54,18 +54,17 @@ func (s step) String() string {
 	return strings.Join(words, " ")
 }
 
-// verbs are all steps that there are, with what follows them: N a number, D a
-// time, SHIFT one that may be below zero, NODE one node's name, NODES one or more, a|b a choice, else the word
-// itself; from a [ on it may be left out.
+// verbs lists all steps with their arguments. N is a number, D a duration, SHIFT a duration that may be negative, NODE a
+// node's name, NODES one or more, and a|b a choice. Other words stand for themselves, and all after a [ is optional.
 var verbs = map[string]string{
 	"short":       "",                           // the scenario is part of the short form
 	"disk":        "NODE N",                     // before it is there: its data is on a disk of its own, of N MiB
-	"roles":       "NODE gateway|presence",      // before it is there: it has this role only
+	"roles":       "NODE gateway|presence",      // before the node starts: it has only this role
 	"mincopies":   "N",                          // before they are there: no node takes changes that fewer than N could keep
-	"delay":       "NODE D",                     // before it is there: what it sends arrives so late, or up to a tenth later
+	"delay":       "NODE D",                     // before the node starts: its packets are delayed by this time, plus up to a tenth
 	"clock":       "NODE SHIFT",                 // its machine's clock is so far ahead from now on; before it is there: from the start
 	"drift":       "NODE N",                     // its machine's clock runs N % too fast, until it is set
-	"program":     programForm,                  // they run that release, or what is built here, from their next start on; before they are there: from the first
+	"program":     programForm,                  // from their next start they run that release, or today's program
 	"unfit":       "NODE within D",              // start a node whose clock is wrong: it must not serve, and say why
 	"nodes":       "N",                          // start n1 .. nN and wait until they are one cluster
 	"users":       "N",                          // that many simulated users come on line, and publish from now on; once-writers write, a reader follows the feed
@@ -74,7 +73,7 @@ var verbs = map[string]string{
 	"hush":        "",                           // the once-writers write nothing until the next correct or kept
 	"kill":        "NODES",                      // SIGKILL, to all at once
 	"killall":     "",                           // the same to every node
-	"blackout":    "",                           // the power of all fails at once: each disk keeps what was written to it and no more
+	"blackout":    "",                           // all lose power at once: each disk keeps only the data that was written to it
 	"vanish":      "NODES",                      // SIGKILL, and the devices of those connected to it are gone too
 	"pause":       "NODE",                       // SIGSTOP
 	"resume":      "NODE",                       // SIGCONT
@@ -83,7 +82,7 @@ var verbs = map[string]string{
 	"start":       "NODES [ apart D",            // start nodes that have ended, or new ones, in this order, and wait until all agree
 	"wipe":        "NODE",                       // delete its data; it must have ended
 	"corrupt":     "NODE bit|truncate|manifest", // damage its data; it must have ended
-	"unreadable":  "NODE",                       // of release 0.1.0: it stores something that it cannot read back, and is killed
+	"unreadable":  "NODE",                       // a node of release 0.1.0 stores a record that it cannot read back, and is killed
 	"refuses":     "NODE",                       // it does not start, and says that --reset-data helps
 	"reset":       "NODE",                       // start it with --reset-data
 	"fill":        "NODE N",                     // leave N MiB free on its disk, and wait until it has noticed
@@ -93,30 +92,30 @@ var verbs = map[string]string{
 	"broken":      "NODE within D",              // its disk fails: it must end, and say why
 	"link":        "NODE up|down",               // pull or plug its cable
 	"flap":        "NODE D",                     // for so long its cable is out for a second and in for a second, again and again
-	"cut":         "NODE from NODE",             // the first loses what the second sends
-	"loss":        "NODE N",                     // it loses N of a hundred packets that come to it
+	"cut":         "NODE from NODE",             // the first drops the packets of the second
+	"loss":        "NODE N",                     // it drops N percent of its incoming packets
 	"mend":        "NODE",                       // undo its cuts
-	"part":        "NODE",                       // it and the others lose what they send each other; clients reach all
+	"part":        "NODE",                       // all packets between it and the others are dropped; clients reach all
 	"heal":        "",                           // mend all nodes
-	"policy":      "NODE open|closed|testament", // shut those outside out, or let them in; testament: closed, and it is killed as soon as it has acknowledged
-	"obeyed":      "within D",                   // since then every node has the policy and those outside see what they may
+	"policy":      "NODE open|closed|testament", // hide the users from the other tenant, or show them; testament hides them and kills the node after its answer
+	"obeyed":      "within D",                   // every node has the policy, and the other tenant sees exactly what it allows
 	"store":       "NODES",                      // through each of them a new tenant stores belongings of every kind
 	"intact":      "within D",                   // every node has all belongings, and their subscribers are still called
 	"crosswrite":  "",                           // every kind of write goes through every gateway to every owner, and replaces the one before
-	"unlisted":    "NODES within D",             // nobody lists them any more
+	"unlisted":    "NODES within D",             // no node lists them
 	"readonly":    "NODE within D",              // it refuses changes, as too few could keep them, and goes on to answer readers
 	"listed":      "within D",                   // every node lists all that live
-	"present":     "within D",                   // the same, whatever shards are on their way
+	"present":     "within D",                   // the same, even while shards are moving
 	"ghosts":      "gone within D",              // no vanished device is shown any more
-	"correct":     "within D",                   // stop publishing; everybody must see the truth, nothing may be lost
+	"correct":     "within D",                   // stop publishing; every watcher must have the true state, and nothing may be lost
 	"kept":        "within D",                   // nothing that once-writers were told is written may be missing
 	"settled":     "within D",                   // every node has all copies that it should have
 	"checked":     "",                           // node check of all nodes that can be asked finds nothing wrong in their copies
-	"durability":  "N within D",                 // answers and reports say that N nodes hold what is written
+	"durability":  "N within D",                 // answers and reports give N copies
 	"calm":        "",                           // since the start no shard has changed its owner three times within a minute
 	"unmoved":     "",                           // since the start no shard was copied to a node that does not keep it
 	"answered":    "",                           // since the start no publish was given up without an answer
-	"steady":      "",                           // since the start nobody who was there was shown as offline
+	"steady":      "",                           // no connected user has been shown as offline since the start
 	"online":      "",                           // the same, also for the clients of nodes that hung or were cut off
 	"elsewhere":   "NODE within D",              // of the last fault, all its clients are connected to other nodes
 	"relieved":    "NODE within D",              // of the last fault, other nodes serve all its shards
@@ -126,7 +125,7 @@ var verbs = map[string]string{
 	"others":      "within D",                   // the same for owners and gateways that were not touched
 	"newcomers":   "N within D",                 // so many new users publish, one after the other: 99 % must have been answered in that time
 	"intruder":    "key|ca|name",                // start a process with a wrong gossip key, certificate or cluster name
-	"garbage":     "NODE",                       // throw what is not valid at its gossip and its data port
+	"garbage":     "NODE",                       // send invalid data to its gossip and data ports
 	"undisturbed": "within D",                   // all nodes still agree, and none has ended
 }
 
@@ -250,8 +249,7 @@ func (s *step) take(form, word string) (err error) {
 	return nil
 }
 
-// early are the steps that may stand before the cluster is there, and late those
-// that need users.
+// early lists the steps that may come before the cluster starts, and late those that need users.
 var (
 	early  = []string{"disk", "roles", "delay", "mincopies"}
 	either = []string{"clock", "program"} // may stand there, too
@@ -261,8 +259,7 @@ var (
 	}
 )
 
-// check refuses what cannot work: the cluster first, then its users, and an end
-// that looks at what has become of it.
+// check refuses a scenario that cannot work. The cluster must come first, then its users, and a check at the end.
 func (s *script) check() error {
 	first := slices.IndexFunc(s.steps, func(st step) bool { return !slices.Contains(early, st.verb) && !slices.Contains(either, st.verb) })
 	switch {

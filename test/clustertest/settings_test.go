@@ -70,6 +70,5 @@ const (
 	still       = 3               // every so manieth publishes nothing after the first fault
 )
 
-// usual is how late a watcher may be without anything being wrong: the policy
-// holds changes back for up to two seconds.
+// usual is the lag that a watcher may have without a fault, because pacing holds changes back for up to two seconds.
 const usual = 2500 * time.Millisecond

@@ -38,7 +38,7 @@ type soakRound struct {
 	begin, undo []step
 }
 
-// soakPlan is what a seed does to the cluster.
+// soakPlan holds the faults of one seed.
 type soakPlan struct {
 	seed   uint64
 	length time.Duration

@@ -42,7 +42,7 @@ type process struct {
 	pid  int
 }
 
-// resourceSample is what a process used at one time. Sizes are bytes.
+// resourceSample holds a process's use of resources at one time. Sizes are bytes.
 type resourceSample struct {
 	process
 	at                time.Time

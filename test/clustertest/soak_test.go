@@ -29,7 +29,7 @@ type soak struct {
 
 	generations []*onceWriters    // of the current round; the last one is scene.onceWriters
 	writers     int               // once-writers so far
-	earlier     map[place][]write // what the generations of earlier rounds must still show
+	earlier     map[place][]write // the values of earlier rounds, which must still be readable
 	changes     int               // acknowledged in judged rounds
 	overruns    int               // steps that missed a deadline of their own
 }

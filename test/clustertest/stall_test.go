@@ -7,13 +7,11 @@ import (
 	"time"
 )
 
-// tooLong is a time in which a node that gets as little of the machine as the
-// test is rightly taken for dead.
+// tooLong is the length of a stall after which a node is rightly taken for dead.
 const tooLong = 400 * time.Millisecond
 
-// stall measures for how long the test itself gets no CPU, on each of them: on a
-// machine that does other things too, or whose host does, that is when times say
-// nothing about the nodes.
+// stall measures, on each CPU, for how long the test itself gets no time. During such a stall, durations say nothing
+// about the nodes.
 type stall struct {
 	stops []context.CancelFunc
 	wg    sync.WaitGroup
@@ -70,7 +68,7 @@ func (s *stall) close() time.Duration {
 	return s.most()
 }
 
-// most is the longest time up to now.
+// most returns the longest stall so far.
 func (s *stall) most() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

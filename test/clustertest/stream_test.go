@@ -22,8 +22,7 @@ type frame struct {
 	Refused  []string                `json:"refused"`
 }
 
-// stream is a socket that says nothing by itself, unlike the SDK's, which says
-// its list again whenever it connects.
+// stream is a socket that sends nothing by itself. The SDK, in contrast, sends its list again at each connection.
 type stream struct{ ws *websocket.Conn }
 
 // openStream connects an endpoint. The caller closes it.
@@ -94,7 +93,7 @@ func (s *stream) await(ctx context.Context, kind string) (frame, error) {
 	}
 }
 
-// replace makes the endpoint watch those and nobody else.
+// replace makes the endpoint watch exactly these users.
 func (s *stream) replace(ctx context.Context, users []string) error {
 	err := s.send(ctx, map[string]any{"type": "watch", "id": 1, "add": users, "replace": true})
 	if err != nil {
@@ -155,5 +154,5 @@ func (s *stream) watched(ctx context.Context, count int) ([]string, error) {
 	return sorted(seen), nil
 }
 
-// listTime is for a node to tell of everybody on a list.
+// listTime is the time that a node has to send the states of a whole list.
 const listTime = 4 * time.Second

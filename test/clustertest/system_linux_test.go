@@ -12,7 +12,7 @@ import (
 // enterNamespace moves the calling thread into a network namespace.
 func enterNamespace(f *os.File) error { return unix.Setns(int(f.Fd()), unix.CLONE_NEWNET) }
 
-// detach unmounts a file system as soon as nobody uses it.
+// detach unmounts a file system as soon as it is no longer in use.
 func detach(dir string) error { return unix.Unmount(dir, unix.MNT_DETACH) }
 
 // allocate makes a file take disk space without writing to it.
@@ -46,5 +46,5 @@ func stayOn(cpu int) {
 	runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
 	var only unix.CPUSet
 	only.Set(cpu)
-	_ = unix.SchedSetaffinity(0, &only) // else it measures what any CPU gives it
+	_ = unix.SchedSetaffinity(0, &only) // otherwise it measures the best of all CPUs
 }

@@ -9,10 +9,9 @@ import (
 	"rollcall/shard"
 )
 
-// unreadable makes a node of release 0.1.0 store a record that it cannot read
-// back, by a legal call of a once-writer whom it owns, and ends it: it may do so by
-// itself as soon as it looks at the record. What the once-writer has written before is
-// in that record, too, and in the ledger.
+// unreadable makes a node of release 0.1.0 store a record that it cannot read back, through a legal call of a
+// once-writer whom it owns. It then kills the node, which may also exit by itself when it reads the record. The writer's
+// earlier values are in that record and in the ledger.
 func (p *scene) unreadable(n *node) error {
 	who, err := ownedBy(n)
 	if err != nil {
@@ -35,7 +34,7 @@ func (p *scene) unreadable(n *node) error {
 	return errors.Join(n.signal(killSignal), p.ended(n))
 }
 
-// ownedBy finds a once-writer, of whom nobody has heard, that a node owns.
+// ownedBy returns a new once-writer whom the node owns.
 func ownedBy(n *node) (int, error) {
 	v, err := n.view()
 	if err != nil {

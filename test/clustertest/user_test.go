@@ -29,7 +29,7 @@ type user struct {
 	gateway string // node that it is connected to, or was last
 	gone    bool   // its device was taken away
 	busy    bool   // a publish is on its way
-	unsure  bool   // without a connection, and a publish that nobody answered may still arrive
+	unsure  bool   // the user has no connection, and an unanswered publish may still arrive
 }
 
 // device states whose names differ for whoever watches.
@@ -98,7 +98,7 @@ func (u *user) onState(s client.State) {
 	}
 }
 
-// at is the node that the user is connected to, or was last, or would ask.
+// at returns the node to which the user is or was connected, or would send a request.
 func (u *user) at() string {
 	if u.post {
 		all := u.crowd.cluster.gateways()
@@ -130,8 +130,8 @@ func (u *user) vanish() {
 	}
 }
 
-// live publishes at its times, until the end. What could not be published in
-// time is not made up for: the newest state is published as soon as it can be.
+// live publishes on schedule until the end. It does not catch up on missed publishes, but sends the newest state as soon
+// as it can.
 func (u *user) live(ctx context.Context) {
 	due := time.Now().Add(rand.N(publishVary))
 	for n := u.number; ; n++ {
@@ -210,8 +210,7 @@ func (u *user) look(ctx context.Context) {
 	u.crowd.record.read(u.number, time.Now(), items)
 }
 
-// doubt notes that a publish may have happened, or may yet: without a connection
-// nothing says in which order the node takes two of them.
+// doubt notes that a publish may have been stored, or may be later. Without a connection, two publishes have no order.
 func (u *user) doubt(err error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -245,7 +244,7 @@ func (u *user) send(ctx context.Context, s shown) (presence.Version, error) {
 	})
 }
 
-// again is how long a client waits before it tries once more.
+// again returns the time that a client waits before a retry.
 func again(err error) time.Duration {
 	var e *client.Error
 	if errors.As(err, &e) && e.RetryAfter > 0 {
@@ -254,7 +253,7 @@ func again(err error) time.Duration {
 	return 100 * time.Millisecond
 }
 
-// reason is an error in a word or two, to be counted.
+// reason returns a short name for an error, for counting.
 func reason(err error) string {
 	var e *messages.Error
 	var c *client.Closed

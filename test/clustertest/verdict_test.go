@@ -12,8 +12,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// healTime is for how long the truth is waited for after it was due, only to
-// say when it came.
+// healTime is how much longer the test waits for a state that is overdue, only to report when it came.
 const healTime = 75 * time.Second
 
 func waitForHeal() time.Duration {
@@ -70,9 +69,8 @@ func (p *scene) correct(most time.Duration) error {
 	return errors.Join(err, few(back), few(fork), few(read))
 }
 
-// steady is for faults in which every device stays known to somebody. Where nodes
-// took others for dead that were not, on a machine with too little to give, it
-// only tells, except in CI.
+// steady checks that no user was shown as offline, after faults in which some node always knows each device. If an
+// overloaded machine has caused false deaths, it only reports them, except in CI.
 func (p *scene) steady() error {
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()
@@ -84,8 +82,7 @@ func (p *scene) steady() error {
 	return few(off)
 }
 
-// answered is for faults in which somebody is there for every publish, and every
-// node that goes away does so in order.
+// answered checks that every write got an answer, after faults in which nodes only leave in order.
 func (p *scene) answered() error {
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()
@@ -98,8 +95,7 @@ func (p *scene) answered() error {
 	return few(findings)
 }
 
-// unanswered are the publishes that users gave up, and what once-writers wrote without
-// ever hearing of it.
+// unanswered describes the publishes that users gave up, and the once-writers' writes without an answer.
 func unanswered(refusals map[string]int, unheard int64) (out []string) {
 	for _, reason := range sorted(refusals) {
 		if strings.HasPrefix(reason, givenUp) {
@@ -139,7 +135,7 @@ func (p *scene) falseDeaths() (n int) {
 	return n
 }
 
-// movedGaps are the publishes of those whose gateway was touched.
+// movedGaps returns the publishes of the users whose gateway the fault has affected.
 func (p *scene) movedGaps() []time.Duration {
 	if p.fault.IsZero() {
 		return nil
@@ -155,8 +151,8 @@ func (p *scene) quiet(on bool) {
 	p.onceWriters.quiet(on)
 }
 
-// equal is nil when nothing is on its way, every node reads the same, every
-// watcher has it, and nothing acknowledged is missing in it.
+// equal returns nil if no write is in flight, all nodes read the same, all watchers have that state, and no acknowledged
+// write is missing.
 func (p *scene) equal() error {
 	if waiting := p.crowd.publishing(); len(waiting) > 0 {
 		return fmt.Errorf("publishes have no answer yet: %w", few(waiting))
@@ -173,22 +169,20 @@ func (p *scene) equal() error {
 	return errors.Join(few(missing), few(unequal(have, truth, p.policies)))
 }
 
-// excused are publishes that nobody can be blamed for: of users without a device
-// since; of those without a connection when an earlier one may have come late;
-// and those of which all copies may be away with nodes that were ended together:
-// for who has a connection the gateway says it again, or the SDK.
+// excused returns the publishes that may rightly be missing: those of users who have had no device since; those without
+// a connection, if an earlier one may have come late; and those whose copies may all be on nodes that were stopped
+// together. For a connected user, the gateway or the SDK repeats the last kind.
 func (p *scene) excused(a ack) bool {
 	u := p.crowd.users[a.user]
 	return p.gone[a.user] || u.post && (u.isUnsure() || p.unsafeAt(a.at))
 }
 
-// mayVanish is whether a watcher may rightly be shown a user as offline who is
-// there: one of the two was cut off.
+// mayVanish reports whether a watcher may rightly see a connected user as offline, because one of the two was cut off.
 func (p *scene) mayVanish(watcher, user int) bool {
 	return p.gone[user] || p.away[user] || p.away[watcher]
 }
 
-// ghosts waits until nobody is shown whose device went with its gateway.
+// ghosts waits until all users whose devices were lost with their gateway are shown as offline.
 func (p *scene) ghosts(most time.Duration) error {
 	err := testkit.Poll(time.Until(p.fault.Add(most)), func() error {
 		truth, err := p.truthOf(sorted(p.gone)) // the others go on publishing
@@ -201,7 +195,7 @@ func (p *scene) ghosts(most time.Duration) error {
 	return err
 }
 
-// undisturbed is whether the cluster is what it was.
+// undisturbed checks that the cluster is unchanged.
 func (p *scene) undisturbed(most time.Duration) error {
 	if err := p.running(); err != nil {
 		return err

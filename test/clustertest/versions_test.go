@@ -43,7 +43,7 @@ func buildRelease(t *testing.T, release string, options ...string) {
 	testkit.Must(t, command(inRepository("tools", "buildrelease"), append([]string{release}, options...)...))
 }
 
-// releasedProgram is the path of a program that buildRelease has built.
+// releasedProgram returns the path of a program that buildRelease has built.
 func releasedProgram(release, name string) string { return inRepository("bin", release, "bin", name) }
 
 func TestEveryReleaseHasItsScenarioAndLists(t *testing.T) {

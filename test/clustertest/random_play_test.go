@@ -13,8 +13,7 @@ import (
 	"rollcall/test/clustertest/calls"
 )
 
-// anybody is the user that no test has thought of: it makes the calls of a plan
-// at three nodes, in the order of each user, and notes what is wrong.
+// anybody makes the calls of a plan at three nodes, each user's in order, and records the faults that it finds.
 type anybody struct {
 	ctx     context.Context
 	cluster *cluster
@@ -145,7 +144,7 @@ func (a *anybody) churn(c *calls.Call) {
 	}
 }
 
-// ended is whether a node has that nobody ended.
+// ended reports whether a node has exited by itself.
 func (a *anybody) ended() bool {
 	for i, n := range a.cluster.nodes {
 		if !n.alive() && !a.isDown(i) {

@@ -41,12 +41,11 @@ func published(look func() []time.Duration) (took []time.Duration, err error) {
 	return took, err
 }
 
-// slow is whether a publish took longer than it may although the machine went on:
-// while that stood still no node could answer.
+// slow reports whether a publish took too long, not counting the time in which the whole machine stalled.
 func (p *scene) slow(took, most time.Duration) bool { return took > most+p.stall.most() }
 
-// gaps are the publishes to touched owners that came after the fault by a
-// gateway that could answer; before there is one, all.
+// gaps returns the publishes to affected owners that were made after the fault, through a working gateway. If there is
+// none yet, it returns all.
 func (p *scene) gaps() []time.Duration {
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()
@@ -115,8 +114,8 @@ func (c *cluster) checked() error {
 	return c.run(c.program, args...)
 }
 
-// durability waits until nodes report that so many are to hold what is written,
-// and answers say that it is stored by more than one of them, if there are.
+// durability waits until the nodes report the given number of copies, and answers confirm more than one copy if there
+// are several.
 func (p *scene) durability(want int, most time.Duration) error {
 	return testkit.Poll(most, func() error {
 		for _, n := range p.cluster.answering() {
@@ -139,8 +138,7 @@ func (p *scene) durability(want int, most time.Duration) error {
 	})
 }
 
-// newcomers are users of whom nobody has ever heard: whoever owns them must look
-// into its store before it can answer.
+// newcomers publishes for users who are new to the cluster, whose owners must read their stores before they answer.
 func (p *scene) newcomers(count int, most time.Duration) error {
 	var took []time.Duration
 	for i := range count {
@@ -159,8 +157,7 @@ func (p *scene) newcomers(count int, most time.Duration) error {
 	return nil
 }
 
-// stored publishes through a node, for somebody new, and gives how many nodes it
-// says have stored it.
+// stored publishes for a new user through a node, and returns the number of copies in the answer.
 func (p *scene) stored(n *node) (int, error) {
 	p.newest++
 	ctx, cancel := context.WithTimeout(p.t.Context(), onceWriteTime)

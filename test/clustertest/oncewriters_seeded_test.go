@@ -61,7 +61,7 @@ func TestOnlyTheLossOfRecentWritesIsExcused(t *testing.T) {
 	}
 	check("a", "")
 	check("", "a is gone, and it was not fresh")
-	delete(p.down, "n3") // it is back, and so must be what it had
+	delete(p.down, "n3") // the node is back, so its data must be back too
 	check("a", "b is gone")
 }
 

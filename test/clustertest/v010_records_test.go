@@ -11,9 +11,8 @@ import (
 	"testing"
 )
 
-// TestFirstReleaseShortRecords: release 0.1.0 stores whoever has a location
-// without type and place so that it cannot read it again itself. Today's program has
-// all of them, and what was said before.
+// TestFirstReleaseShortRecords checks a record that release 0.1.0 stores unreadably: one with a location without type
+// and place. Today's program must read it, with all earlier data.
 func TestFirstReleaseShortRecords(t *testing.T) {
 	t.Run(firstRelease, testFirstReleaseShortRecords)
 }

@@ -68,7 +68,7 @@ func meeting(key string, now bool) string {
 		key, start.Format(time.RFC3339), start.Add(3*time.Hour).Format(time.RFC3339))
 }
 
-// thirdKind is a kind of belongings. What find returns must contain want, in the format %v.
+// thirdKind is a kind of stored data. The result of find must contain want, in the format %v.
 type thirdKind struct {
 	store func(*thirdBelongings, context.Context, *node) error
 	find  func(*thirdBelongings, context.Context, *node) (any, error)
@@ -135,7 +135,7 @@ func (b *thirdBelongings) store(ctx context.Context, n *node, kinds []string) er
 	return nil
 }
 
-// found returns what a node says of each kind, and a line for each kind that it lacks.
+// found returns a node's answer for each kind, and a line for each kind that it lacks.
 func (b *thirdBelongings) found(ctx context.Context, n *node) (said map[string]any, missed []string) {
 	said = map[string]any{}
 	for _, name := range sorted(thirdKinds) {

@@ -21,8 +21,8 @@ const (
 	mostLines      = 12              // of warnings that a node may write about it
 )
 
-// intruder starts a process that must not become a member, and looks that it
-// does not, that somebody says so, and that nobody says it too often.
+// intruder starts a process that must not become a member. It checks that the process is refused, and that this is
+// logged, but not too often.
 func (p *scene) intruder(wrong string) error {
 	n, err := p.stranger(wrong)
 	if err != nil {
@@ -54,7 +54,7 @@ func (p *scene) intruder(wrong string) error {
 	return nil
 }
 
-// stranger is a node with one wrong secret.
+// stranger returns a node with one wrong secret.
 func (p *scene) stranger(wrong string) (*node, error) {
 	c := p.cluster
 	label, dir := c.name, c.dir
@@ -85,8 +85,8 @@ func (p *scene) stranger(wrong string) (*node, error) {
 	}
 }
 
-// keptOut watches that nobody takes the intruder for a member and that it does
-// not say that it is ready. It may end by itself.
+// keptOut checks that no node lists the intruder as a member, and that it never reports itself ready. It may exit by
+// itself.
 func (p *scene) keptOut(n *node) error {
 	live := len(p.cluster.reachable())
 	return throughout(intruderTime, func() error {
@@ -116,7 +116,7 @@ func (p *scene) logged() map[string]int {
 	return count
 }
 
-// garbage throws what is not valid at the ports that nodes open for each other.
+// garbage sends invalid data to the ports that nodes open for each other.
 func (p *scene) garbage(n *node) error {
 	before := p.logged()[n.name]
 	noise := make([]byte, 64<<10)
@@ -154,7 +154,7 @@ func (p *scene) garbage(n *node) error {
 	return nil
 }
 
-// throw connects, sends, and reads what comes for a moment.
+// throw connects, sends the data, and reads the answer for a moment.
 func throw(address string, text []byte) error {
 	conn, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {

@@ -19,7 +19,7 @@ type crowd struct {
 	wg      sync.WaitGroup
 
 	mu     sync.Mutex
-	calm   bool           // nobody publishes any more
+	calm   bool           // publishing has stopped
 	owners map[int]string // node by user, as of the last look
 }
 
@@ -108,7 +108,7 @@ func (k *crowd) learnOwners() {
 	k.owners = owners
 }
 
-// publishing are those who wait for the answer to a publish.
+// publishing returns the users who are waiting for the answer to a publish.
 func (k *crowd) publishing() (waiting []string) {
 	for _, u := range k.users {
 		u.mu.Lock()
@@ -125,7 +125,7 @@ func (k *crowd) publishing() (waiting []string) {
 	return waiting
 }
 
-// standings are what every watcher has.
+// standings returns every watcher's latest states.
 func (k *crowd) standings() []standing {
 	var all []standing
 	for _, u := range k.users {
@@ -140,7 +140,7 @@ func (k *crowd) standings() []standing {
 	return all
 }
 
-// informed is nil when every watcher has been told something of everybody.
+// informed returns nil once every watcher has a state of each watched user.
 func (k *crowd) informed() error {
 	var missing []string
 	for _, s := range k.standings() {

@@ -21,24 +21,24 @@ import (
 // several times in a row; others hold its shards meanwhile.
 const restTime = 90 * time.Second
 
-// healing is how long after a fault answers may still speak of it.
+// healing is the time after a fault during which errors are still accepted.
 const healing = 2 * time.Second
 
-// fault is a time in which a node could not serve.
+// fault is a period in which a node could not serve.
 type fault struct {
 	node int
 	down bool      // it was ended, and does not run yet
 	end  time.Time // zero while it lasts
 }
 
-// faulty is whether a node could not serve at some moment since then.
+// faulty reports whether a node was unable to serve at any moment since the given time.
 func (a *anybody) faulty(since time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.ContainsFunc(a.faults, func(f fault) bool { return f.end.IsZero() || f.end.Add(healing).After(since) })
 }
 
-// isDown is whether a node is one that we have ended.
+// isDown reports whether the test has stopped the node.
 func (a *anybody) isDown(node int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -176,20 +176,19 @@ func (a *anybody) breakDisk(n *node) error {
 	return err
 }
 
-// writer is the first of those who only write.
+// writer is the number of the first user who only writes.
 const writer = 1 << 20
 
 const fewFiles = 256
 
-// limited is a program that starts a node which may open few files.
+// limited returns a program that starts a node with a low limit of open files.
 func (a *anybody) limited() (string, error) {
 	path := filepath.Join(a.cluster.dir, "limited")
 	text := fmt.Sprintf("#!/bin/sh\nulimit -n %d\nexec %s \"$@\"\n", fewFiles, a.cluster.program)
 	return path, os.WriteFile(path, []byte(text), 0o700)
 }
 
-// occupy keeps more connections to a node than it may have files, which say
-// nothing, until it is relieved.
+// occupy holds more silent connections to a node than it may have open files, until it is relieved.
 func (a *anybody) occupy(n *node) {
 	ctx, cancel := context.WithCancel(a.ctx)
 	var all, there sync.WaitGroup
@@ -207,8 +206,7 @@ func (a *anybody) occupy(n *node) {
 	a.releaseFiles = func() { cancel(); all.Wait() }
 }
 
-// idle is a connection that says nothing, until it is closed. begun is called when
-// it is there or cannot be made.
+// idle holds a silent connection until it is closed. It calls begun once the connection is open or has failed.
 func idle(ctx context.Context, address string, begun func()) {
 	d := net.Dialer{Timeout: time.Second}
 	c, err := d.DialContext(ctx, "tcp", address)

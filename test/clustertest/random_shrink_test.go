@@ -19,7 +19,7 @@ type finding struct {
 	text  string
 }
 
-// breach is a kind of finding, the severest first: others may follow from it.
+// breach is a kind of finding. The most severe come first, because the others may follow from them.
 type breach int
 
 // The kinds.
@@ -89,7 +89,7 @@ func (f findings) has(k breach) bool {
 	return slices.ContainsFunc(f, func(one finding) bool { return one.kind == k })
 }
 
-// same is whether it is found again, or something graver.
+// same reports whether the finding has occurred again, or a more severe one.
 func (f findings) same(as finding) bool {
 	return slices.ContainsFunc(f, func(one finding) bool {
 		return one.kind < as.kind || one.kind == as.kind && alike(one.cause) == alike(as.cause)
@@ -98,18 +98,18 @@ func (f findings) same(as finding) bool {
 
 var particular = regexp.MustCompile(`[0-9a-f-]*[0-9].*`)
 
-// alike is the beginning of a cause, without what is different each time.
+// alike returns the beginning of a cause, without the parts that differ between runs.
 func alike(cause string) string {
 	parts := strings.Split(particular.ReplaceAllString(cause, ""), ": ")
 	return strings.Join(parts[:min(4, len(parts))], ": ")
 }
 
-// main is what the others may follow from.
+// main returns the finding from which the others may follow.
 func (f findings) main() finding {
 	return slices.MinFunc(f, func(p, q finding) int { return int(p.kind - q.kind) })
 }
 
-// late is whether all of them may come of time that the nodes did not get.
+// late reports whether a lack of CPU time could explain all findings.
 func (f findings) late() bool {
 	return !slices.ContainsFunc(f, func(one finding) bool {
 		return !slices.Contains([]breach{unhealed, noAnswer, needless5xx}, one.kind)
@@ -149,10 +149,9 @@ func (r *rehearsal) least(plan []calls.Call, f findings) []calls.Call {
 	return plan
 }
 
-// suspects are the parts of a plan from which the main finding is likely to come:
-// the calls about those whom its cause names, or an internal error, or its text,
-// and the loads; each first without faults between them. Who owns a user is another
-// node each time, so what is said of one is said at every node.
+// suspects returns the parts of a plan that probably cause the main finding: the calls about the users whom its cause,
+// its text or an internal error names, and the loads. Each is tried first without faults. A user's owner differs between
+// runs, so each call is made at every node.
 func suspects(plan []calls.Call, f findings) (parts [][]calls.Call) {
 	was, internal := f.main(), ""
 	for _, one := range f {
@@ -187,7 +186,7 @@ func everywhere(some []calls.Call) []calls.Call {
 
 var userNames = regexp.MustCompile(`dddddddd-bbbb-4ccc-8ddd-([0-9a-f]{12})|user ([0-9]+)`)
 
-// naming is whether a call is about somebody whom a text names.
+// naming reports whether a call concerns a user whom the text names.
 func naming(text string) func(*calls.Call) bool {
 	named := map[int64]bool{}
 	for _, m := range userNames.FindAllStringSubmatch(text, -1) {
@@ -200,8 +199,7 @@ func naming(text string) func(*calls.Call) bool {
 	return func(c *calls.Call) bool { return c.Transport != calls.Fault && named[int64(c.User)] }
 }
 
-// shrink leaves out ever smaller parts of a list as long as it still is what it
-// was.
+// shrink removes ever smaller parts of a list for as long as the failure remains.
 func shrink[T any](list []T, still func([]T) bool) []T {
 	for size := (len(list) + 1) / 2; size > 0 && len(list) > 1; {
 		smaller := false

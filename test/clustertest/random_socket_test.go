@@ -19,25 +19,24 @@ import (
 	"rollcall/test/clustertest/calls"
 )
 
-// talk is what a user has with the nodes: one connection at a time, and what it
-// was told there.
+// talk is a user's session with the nodes: one connection at a time, and the data received on it.
 type talk struct {
 	turn sync.Mutex // held for a call: those of one user follow each other
 
 	mu        sync.Mutex
 	known     calls.Known
 	ever      bool            // there was a connection
-	doubt     bool            // an answer has left open what is there; anybody.mu guards it
+	doubt     bool            // an answer has left the stored list unknown; anybody.mu guards it
 	transport calls.Transport // of the connection
 	node      int
 	app       int             // that has made it; 0: the user has
 	ws        *websocket.Conn // nil: an event stream
 	end       func()          // closes it; nil: there is none
 	dead      bool            // it has ended by itself
-	said      chan told       // what comes, but for batches; closed at the end
+	said      chan told       // all frames but batches; closed at the end
 }
 
-// told is what a node says in a frame or an event.
+// told is the content of a frame or an event from a node.
 type told struct {
 	Type, Code, Message, Session, URL, Endpoint string
 	ID, Seq                                     uint64
@@ -55,7 +54,7 @@ func (a *anybody) talkOf(c calls.Call) *talk {
 	return a.talks[o]
 }
 
-// told is what the user knows, with a token and a place in the change feed.
+// told returns the values that the user has learned, with a token and a position in the change feed.
 func (t *talk) told(token, after string) calls.Known {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,7 +73,7 @@ func (t *talk) leave() {
 	t.end = nil
 }
 
-// at is whether the maker of a call has a connection of that kind at its node.
+// at reports whether the caller has a connection of that kind at the call's node.
 func (t *talk) at(c *calls.Call, transport calls.Transport) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -230,7 +229,7 @@ func decode(transport calls.Transport, payload []byte) (f told, err error) {
 	return f, nil
 }
 
-// begin reads what comes until the connection ends.
+// begin reads frames until the connection ends.
 func (t *talk) begin(c *calls.Call, end func(), next func() (told, error)) {
 	said := make(chan told, 64)
 	t.mu.Lock()
@@ -263,8 +262,7 @@ func (t *talk) begin(c *calls.Call, end func(), next func() (told, error)) {
 	}()
 }
 
-// await waits for a frame of the type and with the id, or for what is said
-// instead.
+// await waits for a frame with the given type and id, or for an error in its place.
 func (t *talk) await(kind string, id uint64) answer {
 	late := time.NewTimer(callTime)
 	defer late.Stop()
@@ -285,7 +283,7 @@ func (t *talk) await(kind string, id uint64) answer {
 	}
 }
 
-// lost is the answer of a connection that has ended: what its close code says.
+// lost returns the answer that the close code of an ended connection stands for.
 func (t *talk) lost(err error) answer {
 	t.leave()
 	if err == nil {

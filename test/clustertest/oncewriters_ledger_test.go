@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// kind is what a once-writer writes.
+// kind is the kind of value that a once-writer writes.
 type kind int
 
 const (
@@ -19,13 +19,13 @@ const (
 
 func (k kind) String() string { return []string{"note", "watch list", "blocks"}[k] }
 
-// place is where writes replace one another, or come together.
+// place is a value in which writes replace or join each other.
 type place struct {
 	writer int
 	kind   kind
 }
 
-// write is one attempt: nobody makes it again unless it was refused.
+// write is one attempt. It is repeated only if it was refused.
 type write struct {
 	value string
 	began time.Time
@@ -35,7 +35,7 @@ type write struct {
 
 func (w write) acked() bool { return !w.at.IsZero() }
 
-// ledger is what the once-writers have written, in the order of each place.
+// ledger holds the once-writers' writes, in order for each place.
 type ledger struct {
 	mu     sync.Mutex
 	places map[place][]write
@@ -58,7 +58,7 @@ func (l *ledger) acked(p place, number int, by string, at time.Time) {
 	w.at, w.by = at, by
 }
 
-// copy is the ledger as of now, without places where nothing was acknowledged.
+// copy returns a snapshot, without the places that have no acknowledged write.
 func (l *ledger) copy() map[place][]write {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,7 +71,7 @@ func (l *ledger) copy() map[place][]write {
 	return all
 }
 
-// count is how many writes were acknowledged.
+// count returns the number of acknowledged writes.
 func (l *ledger) count() (n int) {
 	for _, ws := range l.copy() {
 		for _, w := range ws {
@@ -83,10 +83,9 @@ func (l *ledger) count() (n int) {
 	return n
 }
 
-// forgotten says what is missing of a place in what was read of it, empty if
-// nothing is: of a note or list the last acknowledged value or one attempted
-// later must be there, of blocks every acknowledged one. Writes that fresh
-// excuses need not be there.
+// forgotten describes the writes that a read of a place lacks, or returns "". A note or a list must have the last
+// acknowledged value or a later attempt, and blocks must have every acknowledged one. Writes that fresh excuses may be
+// missing.
 func forgotten(p place, writes []write, read []string, fresh func(write) bool) string {
 	if p.kind == blockKind {
 		var missing []string

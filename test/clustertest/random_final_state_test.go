@@ -29,8 +29,7 @@ func (a *anybody) leave() {
 	}
 }
 
-// end looks at what the calls have left: at three nodes that run, at their
-// stores, and at what a backup of them restores.
+// end checks the state that the calls have left: at three running nodes, in their stores, and in a restored backup.
 func (a *anybody) end() {
 	looks := []struct {
 		kind breach
@@ -64,7 +63,7 @@ var (
 	teller   = calls.Call{App: 1}
 )
 
-// read asks a node for users, as somebody.
+// read asks a node for the presence of users, with the given viewer's token.
 func (a *anybody) read(n *node, as calls.Call, names []string) ([]messages.ItemJSON, error) {
 	if len(names) == 0 {
 		return nil, nil
@@ -91,7 +90,7 @@ func (a *anybody) read(n *node, as calls.Call, names []string) ([]messages.ItemJ
 // followTime is above the five seconds within which all nodes follow a policy.
 const followTime = 6 * time.Second
 
-// hidden reads those whom nobody of another tenant may see, at every node.
+// hidden checks at every node that no other tenant sees the users who are closed to it.
 func (a *anybody) hidden() error {
 	var names []string
 	for _, o := range inOrderOf(a.kept) {
@@ -118,7 +117,7 @@ func (a *anybody) hidden() error {
 	return few(seen)
 }
 
-// missing reads what was acknowledged, at every node.
+// missing reads the acknowledged values at every node, and reports those that are missing.
 func (a *anybody) missing() error {
 	owners := inOrderOf(a.kept)
 	var gone []string
@@ -142,7 +141,7 @@ func (a *anybody) missing() error {
 	return few(gone)
 }
 
-// blocks are whom somebody has blocked who has said something of it.
+// blocks returns the blocks of a user who has written any.
 func (a *anybody) blocks(n *node, o owner) (map[string]bool, error) {
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(a.kept[o])), func(name string) bool { return strings.HasPrefix(name, calls.Block) }) {
 		return nil, nil
@@ -161,7 +160,7 @@ func (a *anybody) blocks(n *node, o owner) (map[string]bool, error) {
 	return blocked, err
 }
 
-// found is what is there under a name, false if that cannot be told.
+// found returns the stored value of a name. It reports false if that cannot be determined.
 func found(name string, it *messages.ItemJSON, blocked map[string]bool) (string, bool) {
 	if whom, ok := strings.CutPrefix(name, calls.Block); ok {
 		if blocked[whom] {
@@ -187,9 +186,8 @@ func found(name string, it *messages.ItemJSON, blocked map[string]bool) (string,
 	return it.Note.Content, true
 }
 
-// shows is what a node shows of everybody for whom a call was made. What a device
-// said is left out: it has gone, so that it is forgotten at some moment. So is what
-// may have been stored after the answer that this is not known.
+// shows returns a node's view of every user whom a call has concerned. It leaves out the states of devices, which expire
+// at some moment, and writes with an unknown outcome.
 func (a *anybody) shows(n *node) (map[string]string, error) {
 	all := map[string]string{}
 	for part := range slices.Chunk(inOrderOf(a.talks), 600) {
@@ -221,7 +219,7 @@ func inOrderOf[V any](m map[owner]V) []owner {
 	return slices.SortedFunc(maps.Keys(m), func(p, q owner) int { return cmp.Or(p.tenant-q.tenant, p.user-q.user) })
 }
 
-// same is whether all nodes show everybody alike.
+// same checks that all nodes show every user alike.
 func (a *anybody) same() error {
 	var first map[string]string
 	var differ []string
@@ -247,7 +245,7 @@ func differences(one, other map[string]string, oneName, otherName string) (out [
 	return out
 }
 
-// tool runs a command of the program under test, and gives what it says.
+// tool runs a command of the program under test, and returns its output.
 func (a *anybody) tool(args ...string) ([]byte, error) {
 	c := exec.CommandContext(a.ctx, a.cluster.program, args...)
 	var told bytes.Buffer
@@ -259,7 +257,7 @@ func (a *anybody) tool(args ...string) ([]byte, error) {
 	return out, err
 }
 
-// check runs node check. It fails when something is wrong, and says what.
+// check runs rollcall check, and returns its findings as an error.
 func (a *anybody) check(args ...string) error {
 	_, err := a.tool(append([]string{"check", "--json"}, args...)...)
 	return err
@@ -274,8 +272,8 @@ func (a *anybody) admins() (args []string) {
 
 func (a *anybody) checkRunning() error { return a.check(a.admins()...) }
 
-// restores makes a backup, ends all nodes, checks their stores, and starts one
-// with what the backup restores: it must show what they did.
+// restores makes a backup, stops all nodes and checks their stores. A node that is restored from the backup must then
+// show what they showed.
 func (a *anybody) restores() error {
 	before, err := a.shows(a.cluster.nodes[0])
 	file := filepath.Join(a.cluster.dir, "backup")
@@ -321,11 +319,10 @@ func (a *anybody) restores() error {
 	return few(differences(before, after, "before the backup", "restored"))
 }
 
-// mostSessions is what one user's applications and devices may have at once.
+// mostSessions is the largest number of sessions that a user's applications and devices may have at once.
 var mostSessions = presence.MaxKept + presence.DefaultQuotas.Endpoints
 
-// countSessions finds users in a backup who have more sessions than anybody needs:
-// what each publish for them costs grows with their number.
+// countSessions finds users in a backup who have too many sessions. The cost of a publish grows with their number.
 func (a *anybody) countSessions(file string) error {
 	f, err := os.Open(file)
 	if err != nil {
@@ -368,7 +365,7 @@ func sessions(elements []presence.Element, now time.Time) (n int) {
 	return n
 }
 
-// alone are the arguments of a node that nobody else is there for.
+// alone returns the arguments of a node without peers.
 func alone(args []string) (out []string) {
 	for i := 0; i < len(args); i++ {
 		if args[i] == "--join" {

@@ -183,7 +183,7 @@ func (b *belongings) subscribe(ctx context.Context, n *node, who int) (string, e
 	return made.ID, err
 }
 
-// ownPresence is a part of what people read of themselves.
+// ownPresence holds some fields of a user's own presence.
 type ownPresence struct {
 	Availability, Activity, Version string
 	Note                            struct{ Content string }

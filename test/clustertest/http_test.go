@@ -12,11 +12,10 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// request is what is sent: an empty method is POST where there is a body, else
-// GET.
+// request describes an HTTP request. An empty method means POST if there is a body, and GET otherwise.
 type request struct{ json, token, method, ifMatch string }
 
-// refusal is an answer that is none of success.
+// refusal is an HTTP answer other than success.
 type refusal struct {
 	status int
 	code   string
@@ -25,8 +24,8 @@ type refusal struct {
 
 func (r *refusal) Error() string { return fmt.Sprintf("%d %s: %s", r.status, r.code, r.text) }
 
-// fetch gets a URL, or posts to it when there is a body. What a node has refused
-// is a *refusal; nothing else says what has become of it.
+// fetch gets a URL, or posts to it if there is a body. A refused request returns a *refusal. After any other error the
+// outcome is unknown.
 func fetch(ctx context.Context, h *http.Client, url string, body *request) ([]byte, error) {
 	var r request
 	if body != nil {

@@ -15,8 +15,8 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// TestFirstReleaseIsLeftAlone: a later release that does not understand the first
-// one any more gets no shard from it, and says why, until it is gone.
+// TestFirstReleaseIsLeftAlone checks that a node which no longer speaks the protocol of 0.1.0 takes no shard while such
+// a member remains, and reports why.
 func TestFirstReleaseIsLeftAlone(t *testing.T) {
 	t.Run(firstRelease, testFirstReleaseIsLeftAlone)
 }

@@ -75,8 +75,8 @@ func TestMissingAcknowledgedValuesAreFound(t *testing.T) {
 	}
 }
 
-// Of who appears offline no place is taken that a device has found by itself, and
-// who says the same without a place is still there.
+// An automatic location is ignored while the user appears offline, and the same type without a place keeps the stored
+// place.
 func TestLocationsThatMayBeAbsentAreNotReportedMissing(t *testing.T) {
 	a := newAnybody(t.Context(), nil)
 	say := func(name, value string) {

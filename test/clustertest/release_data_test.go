@@ -17,9 +17,8 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// belongings are what the people of a tenant have said of themselves, with
-// something of every kind that is stored: made once, and found again by another
-// program.
+// belongings are a tenant's stored data, with a value of every kind. One program writes them, and another must find
+// them.
 type belongings struct {
 	cluster *cluster
 	tenant  string
@@ -30,7 +29,7 @@ type belongings struct {
 	signals      int    // how often the subscribed user has changed
 }
 
-// person is the token of one of them; the first also has lists.
+// person returns the token of one of the tenant's users. The first user also has lists.
 func (b *belongings) person(i int) string { return b.cluster.issuer.userToken(b.tenant, i) }
 
 func (b *belongings) app() string {
@@ -41,8 +40,7 @@ func (b *belongings) app() string {
 
 func (b *belongings) policyPath() string { return "/admin/v1/tenants/" + b.tenant + "/policy" }
 
-// sayings are what one person each publishes, in order: what is visible in the
-// end stands for all of it.
+// sayings returns each user's publishes, in order. The final visible state stands for all of them.
 func sayings(now time.Time) [][]string {
 	const available = `{"source":"app","key":"desk","availability":"Available","activity":"Available","duration":"PT4H"}`
 	at := func(d time.Duration) string { return now.Add(d).UTC().Format(time.RFC3339) }
@@ -70,8 +68,8 @@ func sayings(now time.Time) [][]string {
 	}
 }
 
-// bring makes a tenant whose people say what they have to say through a node. Unless
-// second is set, they store only what release 0.1.0 knows.
+// bring creates a tenant, and writes its users' data through a node. Unless second is set, it writes only the kinds that
+// release 0.1.0 knows.
 func bring(ctx context.Context, c *cluster, n *node, number int, second bool) (*belongings, error) {
 	b := &belongings{cluster: c, tenant: fmt.Sprintf("44444444-2222-4333-8444-%012x", number), second: second}
 	all := sayings(time.Now())
@@ -130,7 +128,7 @@ func (b *belongings) markMiddle(ctx context.Context, n *node) error {
 
 func (n *node) url(path string) string { return "http://" + n.address(clientPort) + path }
 
-// found is all that a node says of these people, by what it is.
+// found returns a node's answers about these users, by subject.
 func (b *belongings) found(ctx context.Context, n *node) (map[string]any, error) {
 	all := map[string]any{}
 	get := func(path, token string) error {
@@ -147,7 +145,7 @@ func (b *belongings) found(ctx context.Context, n *node) (map[string]any, error)
 	}
 	errs := []error{get("/v1/me/blocks", b.person(0)), get(b.policyPath(), b.app())}
 	if policy, ok := all[b.policyPath()].(map[string]any); ok && !b.second {
-		delete(policy, "lastSeen") // release 0.1.0 does not know it: there it is as if it were true
+		delete(policy, "lastSeen") // release 0.1.0 lacks this setting, and behaves as if it were true
 		delete(policy, "history")
 	}
 	for i := range sayings(time.Now()) {
@@ -161,7 +159,7 @@ func (b *belongings) found(ctx context.Context, n *node) (map[string]any, error)
 	return all, errors.Join(append(errs, err)...)
 }
 
-// told is what the change feed says from its beginning, and from the middle on.
+// told returns the change feed from its beginning, and from its middle.
 func (b *belongings) told(ctx context.Context, n *node) (map[string]any, error) {
 	all := map[string]any{}
 	for _, after := range []string{feedStart, b.middle} {
@@ -188,7 +186,7 @@ type change struct {
 	Error any
 }
 
-// feed is what has changed since a token.
+// feed returns the changes since a token.
 func (b *belongings) feed(ctx context.Context, n *node, after string) (lines []change, err error) {
 	text, err := b.cluster.ask(ctx, n.url("/v1/changes?after="+url.QueryEscape(after)), &request{token: b.app()})
 	if err != nil {
@@ -207,7 +205,7 @@ func (b *belongings) feed(ctx context.Context, n *node, after string) (lines []c
 	return lines, nil
 }
 
-// memory is what a node said of belongings when they were new.
+// memory holds a node's answers about belongings right after they were written.
 type memory struct {
 	*belongings
 	said, fed, history map[string]any
@@ -277,7 +275,7 @@ func (m *memory) wholeAt(ctx context.Context, n *node) error {
 	return errors.Join(m.backedUpAt(ctx, n), errFeed, errHistory, few(append(lacking(m.fed, fed, ""), lacking(m.history, history, "")...)))
 }
 
-// store is the step of that name.
+// store implements the step "store".
 func (p *scene) store(nodes []*node) error {
 	first := len(p.memories)
 	p.memories = append(p.memories, make([]*memory, len(nodes))...)
@@ -287,7 +285,7 @@ func (p *scene) store(nodes []*node) error {
 	})
 }
 
-// intact is the step of that name.
+// intact implements the step "intact".
 func (p *scene) intact(most time.Duration) error {
 	if len(p.memories) == 0 {
 		return errors.New("nothing was stored")
@@ -315,8 +313,7 @@ func concurrently(count int, f func(i int) error) error {
 	return errors.Join(errs...)
 }
 
-// lacking finds what one node has said and another has not, or says otherwise.
-// More than that may be there.
+// lacking returns the answers of one node that another lacks or gives differently. Additional data is allowed.
 func lacking(was, is any, at string) []string {
 	before, ok := was.(map[string]any)
 	if !ok {

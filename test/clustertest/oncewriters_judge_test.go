@@ -14,7 +14,7 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// reading is what one node says of a place.
+// reading is one node's answer for a place.
 type reading struct {
 	place  place
 	node   string
@@ -40,8 +40,7 @@ func (p *scene) kept(most time.Duration) error {
 	return errors.Join(few(findings), p.everywhere(asked))
 }
 
-// everywhere tells, of the first missing list, what each node says: it is read at
-// one of them.
+// everywhere returns each node's answer for the first missing list, which was read at only one of them.
 func (p *scene) everywhere(missing []place) error {
 	i := slices.IndexFunc(missing, func(q place) bool { return q.kind == watchKind })
 	if i < 0 {
@@ -68,8 +67,7 @@ func (p place) compare(q place) int {
 	return cmp.Or(cmp.Compare(p.writer, q.writer), cmp.Compare(p.kind, q.kind))
 }
 
-// missing reads places through every gateway and tells what is missing, and
-// where.
+// missing reads places through every gateway, and reports which values are missing where.
 func (p *scene) missing(writes map[place][]write, asked []place) (findings []string, where []place) {
 	readings := p.onceWriters.read(p.t.Context(), asked, p.cluster.answering())
 	for _, r := range readings {
@@ -87,8 +85,8 @@ func (p *scene) missing(writes map[place][]write, asked []place) (findings []str
 	return findings, slices.Compact(where)
 }
 
-// fresh excuses what was acknowledged just before two nodes or more were ended
-// that are not back: two of them may have been all that had it.
+// fresh excuses the writes that were acknowledged just before two or more nodes were stopped for good. Those nodes may
+// have had the only copies.
 func (p *scene) fresh(w write) bool { return p.unsafeAt(w.at) }
 
 const freshTime = 2 * time.Second
@@ -151,7 +149,7 @@ func (k *onceWriters) one(ctx context.Context, p place, gateway string) ([]strin
 	return answer.Users, err
 }
 
-// notes reads many at once, as somebody else.
+// notes reads the notes of many users at once, as another user.
 func (k *onceWriters) notes(ctx context.Context, n *node, places []place) []reading {
 	var all []reading
 	for part := range slices.Chunk(places, 600) {

@@ -20,8 +20,7 @@ type rehearsal struct {
 	without *regexp.Regexp // calls that are left out
 }
 
-// rehearse plays a plan. What goes wrong is told with the fewest calls that show
-// it.
+// rehearse plays a plan, and reports a failure with the fewest calls that reproduce it.
 func (r *rehearsal) rehearse(seed uint64, plan []calls.Call) {
 	flags := []string{fmt.Sprint("-clustertest.seed=", seed)}
 	if *anybodyWithout != "" {
@@ -44,7 +43,7 @@ func (r *rehearsal) rehearse(seed uint64, plan []calls.Call) {
 	}
 	r.t.Errorf("%s with %d of %d calls:\n%s\tthese again: %s\n\tall again: %s",
 		found.main().kind, len(least), len(plan), &text,
-		repeatCommand("TestClusterAnybody", "-clustertest.plan="+file), repeatCommand("TestClusterAnybody", flags...))
+		repeatCommand("TestClusterRandomCalls", "-clustertest.plan="+file), repeatCommand("TestClusterRandomCalls", flags...))
 }
 
 // again plays a plan that was kept.
@@ -76,8 +75,7 @@ func keepPlan(plan []calls.Call) (string, error) {
 	return f.Name(), errors.Join(err, f.Close())
 }
 
-// play plays a plan with new nodes. What may come of a machine that stood still
-// has to be seen twice.
+// play plays a plan with new nodes. A finding that a stalled machine could explain counts only if it occurs twice.
 func (r *rehearsal) play(plan []calls.Call) findings {
 	s := newStall()
 	found := r.once(plan, true)

@@ -15,7 +15,7 @@ import (
 	"rollcall/test/clustertest/calls"
 )
 
-// answer is what has come of a call.
+// answer is the result of a call.
 type answer struct {
 	status int    // that of HTTP, for frames that of their code; 0: there was none
 	code   string // of an error, in the native protocol's words
@@ -25,7 +25,7 @@ type answer struct {
 	began  time.Time
 }
 
-// make makes a call the number-th time, and notes what is wrong with its answer.
+// make makes a call for the number-th time, and records any fault in its answer.
 func (a *anybody) make(c *calls.Call, number int) answer {
 	t := a.talkOf(c.Fill(number, &calls.Known{}))
 	t.turn.Lock()
@@ -47,7 +47,7 @@ func (a *anybody) make(c *calls.Call, number int) answer {
 	return got
 }
 
-// connect sees to it that the user has the connection that a call needs.
+// connect opens the connection that a call needs, unless the user has it.
 func (a *anybody) connect(t *talk, c *calls.Call) answer {
 	first := calls.Call{Node: c.Node, Transport: c.Transport, Tenant: c.Tenant, User: c.User, App: c.App}
 	switch whole := c.Whole(); {
@@ -225,7 +225,7 @@ func (a *anybody) judgeBatch(c *calls.Call, got answer) {
 	}
 }
 
-// tokenOf is the access token of who makes a call.
+// tokenOf returns the access token of the caller.
 func (a *anybody) tokenOf(c *calls.Call) string {
 	claims := map[string]any{"oid": calls.GUID(c.User), "scp": "Presence.Read Presence.Read.All Presence.ReadWrite"}
 	if c.App > 0 {

@@ -11,11 +11,10 @@ import (
 	"rollcall/test/clustertest/calls"
 )
 
-// owner is a user of whom something is kept.
+// owner is a user who has stored data.
 type owner struct{ tenant, user int }
 
-// keeping is what a user's calls have left under a name: the value that was
-// acknowledged last, or any of those of which nobody knows whether they arrived.
+// keeping holds the values that a name may have: the last acknowledged one, and all whose outcome is unknown.
 type keeping struct {
 	value  string
 	known  bool // that value is there
@@ -58,10 +57,10 @@ func (a *anybody) keep(c *calls.Call, got answer) {
 	}
 }
 
-// is tells whether a value may be what is there.
+// is reports whether the stored value may be this one.
 func (k *keeping) is(value string) bool { return !k.known || k.may(value) }
 
-// may is whether a value was said.
+// may reports whether this value was ever written.
 func (k *keeping) may(value string) bool {
 	return k != nil && (k.value == value || slices.Contains(k.unsure, value))
 }
@@ -72,11 +71,11 @@ var expected = []string{
 	"no_session", "resync", "subscription_limit", // nothing there to clear; the feed has gone on; the list is full
 }
 
-// judge notes what is wrong with an answer.
+// judge records any fault in an answer.
 func (a *anybody) judge(c *calls.Call, got answer) {
 	a.keep(c, got)
 	a.count(got)
-	own := strings.HasSuffix(c.Path, "/policy") || c.Path == "/readyz" // what no other node does for one with a full disk
+	own := strings.HasSuffix(c.Path, "/policy") || c.Path == "/readyz" // no other node does this for a node with a full disk
 	k := wrong(c, got, a.faulty(got.began) || own && a.full.Load())
 	switch {
 	case k == nothing || a.ctx.Err() != nil:
@@ -87,8 +86,8 @@ func (a *anybody) judge(c *calls.Call, got answer) {
 	}
 }
 
-// wrong is what is wrong with an answer, if anything is: a legal call is
-// refused, a node does not answer, or it says 5xx without a fault behind it.
+// wrong describes the fault in an answer, if it has one: a legal call is refused, a node does not answer, or it answers
+// 5xx while no fault is injected.
 func wrong(c *calls.Call, got answer, faulty bool) breach {
 	graph := strings.HasPrefix(c.Path, "/v1.0/") || strings.HasPrefix(c.Path, "/beta/")
 	people := graph && !strings.Contains(c.Path, "presence") // whom nodes in production do not know
