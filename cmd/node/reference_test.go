@@ -19,17 +19,22 @@ func TestReferenceOfSettings(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("# Settings\n\nEach is a key of the [configuration file](../operations.md#configuration), a flag of `rollcall serve`, and a variable: " +
 		"`public-url`, `--public-url`, `ROLLCALL_PUBLIC_URL`.\n")
-	heading := ""
+	var headings []string
+	groups := map[string][]*kong.Flag{}
 	for _, f := range allCommands().DefaultCmd.Flags {
-		group := "General"
+		heading := "General"
 		if f.Group != nil {
-			group = strings.TrimSuffix(f.Group.Title, ":")
+			heading = strings.TrimSuffix(f.Group.Title, ":")
 		}
-		if group != heading {
-			heading = group
-			fmt.Fprintf(&b, "\n## %s\n\n| setting | default | meaning |\n|---|---|---|\n", heading)
+		if groups[heading] = append(groups[heading], f); len(groups[heading]) == 1 {
+			headings = append(headings, heading)
 		}
-		writeFlag(&b, f.Name, f)
+	}
+	for _, heading := range headings {
+		fmt.Fprintf(&b, "\n## %s\n\n| setting | default | meaning |\n|---|---|---|\n", heading)
+		for _, f := range groups[heading] {
+			writeFlag(&b, f.Name, f)
+		}
 	}
 	testkit.ReferencePage(t, "settings.md", b.String(), *rewrite)
 }

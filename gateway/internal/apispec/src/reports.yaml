@@ -3,7 +3,7 @@ components:
   schemas:
     Policy:
       type: object
-      description: An answer has every field. Durations are ISO 8601.
+      description: An answer has every field but optIn, mutualHiding and withoutDevice while they are false. Durations are ISO 8601.
       properties:
         version: {$ref: "#/components/schemas/Version", description: Ignored in a request. Use If-Match.}
         org: {type: string, description: The name in the URLs of endpoints.}
