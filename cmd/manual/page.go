@@ -35,6 +35,9 @@ func writeCommand(b *strings.Builder, parent string, n *kong.Node) {
 		title += " " + argument.Summary()
 	}
 	fmt.Fprintf(b, ".SS %s\n%s\n", escape(title), escape(help.Description(n)))
+	for _, example := range help.Examples(help.Program(path), n) {
+		fmt.Fprintf(b, ".IP\n%s\n", escape(example))
+	}
 	for _, argument := range n.Positional {
 		fmt.Fprintf(b, ".TP\n.I %s\n%s\n", escape(argument.Name), escape(argument.Help))
 	}

@@ -24,21 +24,21 @@ import (
 type commands struct {
 	Version serve.VersionFlag `help:"Print the version and exit."`
 
-	Serve        serve.Flags          `cmd:"" default:"withargs" group:"Run" help:"Run a node. This is the default command." detail:"Each flag is also a key of the configuration file and a variable. Without --issuer the node is in development mode." example:"serve" example:"serve --config /etc/rollcall/rollcall.yaml"`
+	Serve        serve.Flags          `cmd:"" default:"withargs" group:"Run" suggest:"start" help:"Run a node. This is the default command." detail:"Each flag is also a key of the configuration file and a variable. Without --issuer the node is in development mode." example:"serve" example:"serve --config /etc/rollcall/rollcall.yaml"`
 	Config       configcmd.Config     `cmd:"" group:"Run" help:"Check or show a node's settings." example:"config check"`
 	Reload       configcmd.Reload     `cmd:"" group:"Run" help:"Make a node read its configuration again." detail:"It does what SIGHUP does, and lists the changes that need a restart." example:"reload"`
-	Connectors   connectorcmd.Command `cmd:"" group:"Run" help:"Run the connectors for calendars and phones." example:"connectors --config connectors.yaml" example:"connectors status"`
+	Connectors   connectorcmd.Command `cmd:"" group:"Run" help:"Run the connectors for calendars and phones." example:"connectors run --config connectors.yaml" example:"connectors status"`
 	Loadtest     struct{}             `cmd:"" group:"Run" help:"Load-test a node or a cluster with simulated users."` // see runUnparsed
 	PrintVersion Version              `cmd:"" name:"version" group:"Run" help:"Print the version." example:"version"`
-	Completion   Completion           `cmd:"" group:"Run" help:"Print a shell's completion." example:"completion bash"`
+	Completion   Completion           `cmd:"" group:"Run" help:"Print a shell's completion." detail:"The packages install it. Otherwise load the output in the shell's start-up file." example:"completion bash"`
 	Man          Man                  `cmd:"" hidden:"" group:"Run" help:"Print the man page."`
 
-	Health          clustercmd.Health          `cmd:"" group:"Cluster" help:"Judge the whole cluster." detail:"It also says whether a node may be taken down. The exit status is 0 for well, 1 for degraded, and 2 for down or no answer." example:"health" example:"health --wait 2m"`
+	Health          clustercmd.Health          `cmd:"" group:"Cluster" suggest:"status" help:"Judge the whole cluster." detail:"It also says whether a node may be taken down. The exit status is 0 for well, 1 for degraded, and 2 for down or no answer." example:"health" example:"health --wait 2m"`
 	Ready           clustercmd.Ready           `cmd:"" group:"Cluster" help:"Check that one node is ready." detail:"If it is not, the command prints the reason and fails." example:"ready --wait 30s"`
 	Members         clustercmd.Members         `cmd:"" group:"Cluster" help:"Show the members, as one of them sees them." example:"members --admin http://10.0.0.2:8081"`
 	Shards          clustercmd.Shards          `cmd:"" group:"Cluster" help:"Show which member has which shards." detail:"It also shows what is being handed over." example:"shards" example:"shards --of alice"`
 	Top             clustercmd.Top             `cmd:"" group:"Cluster" help:"Show the busiest users, tenants and applications." detail:"It covers the last minutes, and has a table of addresses too." example:"top" example:"top users --by publishes --minutes 15"`
-	Drain           clustercmd.Drain           `cmd:"" group:"Cluster" help:"Hand a node's work over to the others and stop it." example:"drain --if-safe"`
+	Drain           clustercmd.Drain           `cmd:"" group:"Cluster" suggest:"stop" help:"Hand a node's work over to the others and stop it." example:"drain --if-safe"`
 	Forget          clustercmd.Forget          `cmd:"" group:"Cluster" help:"Drop a member that will not come back." detail:"It is removed from every node's list." example:"forget n3"`
 	Certs           clustercmd.Certs           `cmd:"" group:"Cluster" help:"Create the nodes' certificates and gossip keys." detail:"It creates a certificate authority too, if there is none." example:"certs --dir secrets --cluster prod n1 n2 n3"`
 	RotateGossipKey clustercmd.RotateGossipKey `cmd:"" group:"Cluster" help:"Replace the gossip key of a running cluster." detail:"Each run takes one step and says what to do next." example:"rotate-gossip-key --dir secrets"`
@@ -55,7 +55,7 @@ type commands struct {
 	Restore backupcmd.Restore `cmd:"" group:"Data" help:"Make a new data directory from backups." example:"restore --data /var/lib/rollcall/data monday.backup"`
 	Check   backupcmd.Check   `cmd:"" group:"Data" help:"Verify a data directory or running nodes' stores." example:"check --data /var/lib/rollcall/data"`
 	Erase   usercmd.Erase     `cmd:"" group:"Data" help:"Delete users' data and history on all nodes." example:"erase alice"`
-	Purge   usercmd.Purge     `cmd:"" group:"Data" help:"Remove what was erased from all nodes' disks." detail:"The nodes keep serving meanwhile." example:"purge"`
+	Purge   usercmd.Purge     `cmd:"" group:"Data" help:"Remove what was erased from all nodes' disks." detail:"Each node rewrites its store, which takes from seconds to minutes. The nodes keep serving meanwhile." example:"purge"`
 
 	Token       clientcmd.Token     `cmd:"" group:"Clients" help:"Get a development token, or explain any token." detail:"Only a node in development mode gives tokens." example:"token --user alice"`
 	Publish     clientcmd.Publish   `cmd:"" group:"Clients" help:"Publish a user's state, note or calendar." example:"publish --user alice --availability Busy --activity InACall"`

@@ -32,7 +32,7 @@ func TestOverviewFitsAScreen(t *testing.T) {
 func TestSubcommandsHaveTheirOwnHelp(t *testing.T) {
 	for line, c := range map[string]struct{ want, not string }{
 		"backup verify":    {"rollcall backup verify /var/backups/rollcall", "--keep"},
-		"backup":           {"--keep", "<file> ...\n"},
+		"backup":           {"backup [<command>]", "<file> ...\n"},
 		"token explain":    {"standard input", "--app"},
 		"agent":            {"uninstall", "--microphone"},
 		"agent run":        {"--microphone", "uninstall"},
@@ -66,13 +66,17 @@ func TestEveryCommandHasAnExampleThatParses(t *testing.T) {
 func TestMistypedCommandGetsASuggestion(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"helth":             `did you mean "rollcall health"?`,
-		"Members":           `did you mean "rollcall members"?`,
-		"import people.csv": `did you mean "rollcall directory import"?`,
-		"backup verfy file": `did you mean "rollcall backup verify"?`,
-		"agent instal":      `did you mean "rollcall agent install"?`,
-		"loadtest smok":     `did you mean "rollcall loadtest smoke"?`,
-		"xylophone":         "see rollcall --help",
+		"helth":                     `did you mean "rollcall health"?`,
+		"Members":                   `did you mean "rollcall members"?`,
+		"import people.csv":         `did you mean "rollcall directory import"?`,
+		"backup verfy file":         `did you mean "rollcall backup verify"?`,
+		"agent instal":              `did you mean "rollcall agent install"?`,
+		"loadtest smok":             `did you mean "rollcall loadtest smoke"?`,
+		"status":                    `did you mean "rollcall health"?`,
+		"--admin http://n1 members": "put the flags after the command: rollcall members",
+		"backup monday":             "for example, run rollcall backup --all -o",
+		"directory":                 "see rollcall directory --help",
+		"xylophone":                 "see rollcall --help",
 	} {
 		wantParts(t, exits(t, 80, "", strings.Fields(line)...), want)
 	}

@@ -35,6 +35,10 @@ func main() {
 	}
 	parser := newParser(&commands{})
 	k, err := parser.Parse(args)
+	if err != nil && slices.Contains(args, "") && (args[0] == "backup" || args[0] == "token") {
+		// Release 0.3.0 took an empty word in the place of verify and explain.
+		k, err = newParser(&commands{}).Parse(slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "" }))
+	}
 	if err != nil {
 		help.ExitOnUnknownCommand(parser, args)
 		err = configcmd.WithOtherMistakes(err, args)
@@ -68,7 +72,7 @@ func helpAsFlag(args []string) []string {
 	if len(args) == 0 || args[0] != "help" {
 		return args
 	}
-	return append(slices.Clone(args[1:]), "--help")
+	return append(slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "help" }), "--help")
 }
 
 // runUnparsed runs the commands that parse their own arguments, and reports whether args named one of them.

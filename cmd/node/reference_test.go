@@ -53,12 +53,9 @@ func writeCommand(b *strings.Builder, parent string, command, serve *kong.Node) 
 	if command.Hidden {
 		return
 	}
-	path, program := parent+" "+command.Name, "rollcall"
-	if strings.HasSuffix(parent, "loadtest") {
-		program = parent
-	}
+	path := parent + " " + command.Name
 	fmt.Fprintf(b, "\n## %s\n\n%s\n", path, testkit.Markdown(help.Description(command)))
-	if examples := help.Examples(program, command); len(examples) > 0 {
+	if examples := help.Examples(help.Program(path), command); len(examples) > 0 {
 		fmt.Fprintf(b, "\n```sh\n%s\n```\n", strings.Join(examples, "\n"))
 	}
 	flags := command.Flags

@@ -256,6 +256,14 @@ func (s *Snapshot) Vacant(u presence.UserID) bool {
 	return ok && presence.IsNameGUID(id)
 }
 
+// VacantIDs yields all ids for which Vacant is true.
+func (s *Snapshot) VacantIDs(yield func(presence.UserID) bool) {
+	if s.counts.Inactive == 0 {
+		return
+	}
+	s.users.Scan(func(u user) bool { return u.listed != nil || !s.Vacant(s.id(u.mri)) || yield(s.id(u.mri)) })
+}
+
 // OtherSpellings returns the ids under which the user u may have stored data before a source listed them: that of the
 // name in lower case, and that of typed if it is the same name.
 func (s *Snapshot) OtherSpellings(u presence.UserID, typed string) (ids []presence.UserID) {

@@ -58,7 +58,8 @@ func (n *Node) noteLeavers(e directory.Event) {
 }
 
 // followLeavers activates the users who have left or returned, so that the change feed shows it and a retired id hands
-// its blocks on. It goes through all retired ids whenever shards move, because their last owner may not have got to them.
+// its blocks on. It goes through all retired and vacant ids whenever shards move, because their last owner may not have
+// got to them.
 func (n *Node) followLeavers(ctx context.Context) {
 	defer n.panics.All("the people who have left")
 	for n.joined() != nil {
@@ -73,6 +74,7 @@ func (n *Node) followLeavers(ctx context.Context) {
 			table, retired = now, nil
 			for _, t := range n.directory.Tenants() {
 				retired = slices.AppendSeq(retired, n.directory.Of(t).Retired)
+				retired = slices.AppendSeq(retired, n.directory.Of(t).VacantIDs)
 			}
 		}
 		l.mu.Lock()
@@ -103,8 +105,8 @@ func (n *Node) followLeavers(ctx context.Context) {
 	}
 }
 
-// wakeLast activates the last of the users if this node owns it, and removes the calendar links of a retired id. It
-// returns the users who remain, which includes the last if it has not been activated.
+// wakeLast activates the last of the users if this node owns it, and removes the calendar links of a retired or vacant
+// id. It returns the users who remain, which includes the last if it has not been activated.
 func (n *Node) wakeLast(ctx context.Context, users []presence.UserID) []presence.UserID {
 	u, rest := users[len(users)-1], users[:len(users)-1]
 	if owner, ok := n.actors.Table().Owner(u.Shard()); !ok || owner.ID != n.self.ID {
@@ -115,7 +117,7 @@ func (n *Node) wakeLast(ctx context.Context, users []presence.UserID) []presence
 		return users
 	}
 	var err error
-	if _, retired := n.successor(u); retired && len(clusterdata.Of(n.actors).Connectors.Links(u)) > 0 {
+	if _, retired := n.successor(u); (retired || n.directory.Of(u.Tenant).Vacant(u)) && len(clusterdata.Of(n.actors).Connectors.Links(u)) > 0 {
 		err = clusterdata.Of(n.actors).Connectors.RemoveLinks(ctx, u)
 	}
 	if pause.For(ctx, wakeEvery) == nil && err != nil {

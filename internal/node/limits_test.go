@@ -196,9 +196,9 @@ func TestEveryDocumentedLimitHasATest(t *testing.T) {
 		t.Fatal(err)
 	}
 	tested := map[string]bool{}
-	for _, file := range []string{"limits_test.go", "../../gateway/native/limits_test.go", "../../gateway/webhooks/limits_test.go", "../revocation/limits_test.go",
-		"../apikey/apikey_test.go", "../connectorstore/store_test.go", "../directory/limits_test.go", "../directories/service_test.go",
-		"../directory/csvfile/read_test.go", "../scim/cost_test.go", "../../cmd/node/directory_test.go"} {
+	for _, file := range []string{"limits_test.go", "../../gateway/native/limits_test.go", "../../gateway/webhooks/limits_test.go", "../replicated/revocation/limits_test.go",
+		"../replicated/apikey/apikey_test.go", "../replicated/connectorstore/store_test.go", "../directory/limits_test.go", "../directory/dirstore/service_test.go",
+		"../directory/source/csvfile/read_test.go", "../directory/source/scim/cost_test.go", "../../cmd/node/directory_test.go"} {
 		for _, name := range rowsOf(t, file) {
 			tested[name] = true
 		}

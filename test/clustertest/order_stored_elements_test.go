@@ -32,7 +32,8 @@ func elementKinds(t *testing.T) (names []string) {
 			switch n := n.(type) {
 			case *ast.ValueSpec:
 				for _, id := range n.Names {
-					if isKind(id) || id.IsExported() && strings.HasSuffix(id.Name, "Key") && isKeyValue(n) && !mentionsKind(n) {
+					// The constants of kinds.go only name the keys of that file.
+					if isKind(id) && name != "kinds.go" || id.IsExported() && strings.HasSuffix(id.Name, "Key") && isKeyValue(n) && !mentionsKind(n) {
 						names = append(names, id.Name)
 					}
 				}

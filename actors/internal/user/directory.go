@@ -72,11 +72,13 @@ func (u *user) vacate(now time.Time) {
 		switch v := e.Value.(type) {
 		case presence.Preferred:
 			keep = v.Availability == presence.Offline
+		case presence.Plan:
+			keep = v.Status.Availability == presence.Offline && v.Note == ""
 		case presence.Session:
 			keep = !v.App // a device's session ends with its connection
 		}
 		if !keep && e.Live(now) {
-			removed = append(removed, presence.Element{Key: e.Key, Stamp: order.Successor(e.Stamp)})
+			removed = append(removed, presence.Element{Key: e.Key, Stamp: order.Successor(e.Stamp), Expires: e.Expires})
 		}
 	}
 	u.commitDerived(removed, now)

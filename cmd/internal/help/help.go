@@ -1,13 +1,15 @@
 // Package help formats the help of the programs, and suggests a command for a mistyped one. It runs no command.
 //
-// It reads three tags of a command beside those of kong:
+// It reads four tags of a command beside those of kong:
 //
 //	detail   sentences for the command's own help, after the one line of the tag help
 //	example  a command line without the program's name; it may be repeated
+//	suggest  a word that people try in place of the command
 //	flags    the only flags of its parent that a subcommand reads, separated by commas
 package help
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -29,6 +31,14 @@ func Examples(program string, command *kong.Node) (lines []string) {
 		lines = append(lines, program+" "+arguments)
 	}
 	return lines
+}
+
+// Program returns the name with which the examples of the command at path begin. The load tester is a program of its own.
+func Program(path string) string {
+	if strings.HasPrefix(path, "rollcall loadtest ") {
+		return "rollcall loadtest"
+	}
+	return "rollcall"
 }
 
 // Description returns what a command does, in full sentences.
@@ -53,7 +63,22 @@ func show(options kong.HelpOptions, k *kong.Context) error {
 	if examples := Examples(k.Model.Name, command); len(examples) > 0 {
 		command.Detail += "\n\nFor example:\n\n  " + strings.Join(examples, "\n  ")
 	}
-	return kong.DefaultHelpPrinter(options, k)
+	var text strings.Builder
+	out := k.Stdout
+	k.Stdout = &text
+	err := kong.DefaultHelpPrinter(options, k)
+	k.Stdout = out
+	usage := text.String()
+	if runsAlone(command) {
+		usage = strings.Replace(usage, " <command>", " [<command>]", 1)
+	}
+	_, errWrite := io.WriteString(out, usage)
+	return errors.Join(err, errWrite)
+}
+
+// runsAlone reports whether a command needs no subcommand.
+func runsAlone(command *kong.Node) bool {
+	return command.DefaultCmd != nil || command.Target.Addr().MethodByName("Run").IsValid()
 }
 
 // named reports whether the command line names a default command, or only implies it.
@@ -102,22 +127,40 @@ func ExitOnUnknownCommand(parser *kong.Kong, args []string) {
 	}
 }
 
-// unknownCommand returns an error if args have a word in the place of a command that is none. It names the nearest one.
+// unknownCommand returns an error if args name no command, or a mistyped one. The error suggests the remedy.
 func unknownCommand(program *kong.Application, args []string) error {
 	parent := program.Node
-	for _, word := range args {
-		if len(parent.Children) == 0 || strings.HasPrefix(word, "-") {
+	for n, word := range args {
+		if len(parent.Children) == 0 {
 			return nil
 		}
-		i := slices.IndexFunc(parent.Children, func(n *kong.Node) bool { return n.Name == word })
-		if i >= 0 {
-			parent = parent.Children[i]
+		if strings.HasPrefix(word, "-") {
+			if i := slices.IndexFunc(args, func(a string) bool { return child(parent, a) != nil }); n == 0 && i > 0 && child(parent, args[i]) != parent.DefaultCmd {
+				return fmt.Errorf("put the flags after the command: %s %s FLAGS", program.Name, args[i])
+			}
+			return nil
+		}
+		if next := child(parent, word); next != nil {
+			parent = next
 			continue
 		}
 		if nearest := nearest(parent, strings.ToLower(word)); nearest != nil {
 			return fmt.Errorf("%.40q is no command of %s: did you mean %q?", word, parent.FullPath(), nearest.FullPath())
 		}
+		if examples := Examples(program.Name, parent); parent != program.Node && len(examples) > 0 {
+			return fmt.Errorf("unexpected argument %.40q: for example, run %s", word, examples[0])
+		}
 		return fmt.Errorf("%.40q is no command of %s: see %[2]s --help", word, parent.FullPath())
+	}
+	if len(parent.Children) > 0 && !runsAlone(parent) {
+		return fmt.Errorf("%s needs a subcommand: see %[1]s --help", parent.FullPath())
+	}
+	return nil
+}
+
+func child(parent *kong.Node, name string) *kong.Node {
+	if i := slices.IndexFunc(parent.Children, func(n *kong.Node) bool { return n.Name == name }); i >= 0 {
+		return parent.Children[i]
 	}
 	return nil
 }
@@ -127,6 +170,9 @@ func unknownCommand(program *kong.Application, args []string) error {
 func nearest(parent *kong.Node, word string) (found *kong.Node) {
 	least := len(word)/3 + 1
 	for _, command := range parent.Children {
+		if command.Tag.Get("suggest") == word && word != "" {
+			return command
+		}
 		if command.Hidden || len(word) > len(command.Name)+least {
 			continue
 		}

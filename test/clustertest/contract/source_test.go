@@ -96,7 +96,7 @@ func TestEveryRouteAndFrameIsDescribed(t *testing.T) {
 func TestEveryQueryParameterIsDescribed(t *testing.T) {
 	testkit.NoRace(t)
 	c := newClient(t, t.TempDir())
-	source := readSource(t, "internal/admin/api.go", "internal/admin.go", "internal/admin/directory.go", "internal/admin/connectors.go", "gateway/native/ignored.go")
+	source := readSource(t, "internal/admin/api.go", "internal/admin/backups.go", "internal/admin/directory.go", "internal/admin/connectors.go", "gateway/native/ignored.go")
 	for pattern, operation := range c.api.operations() {
 		declared := strings.Join(submatches(`"`+regexp.QuoteMeta(pattern)+`"(.*)`, source), " ")
 		read := submatches(`"(\w+)\.*"`, declared)

@@ -21,7 +21,7 @@ import (
 // Keys holds the subcommands of the keys command.
 type Keys struct {
 	Create KeysCreate `cmd:"" help:"Create a key and print it. It cannot be shown again." example:"keys create time-clock --scope write --expires 365d"`
-	List   KeysList   `cmd:"" help:"List the keys, with their last use." example:"keys list"`
+	List   KeysList   `cmd:"" suggest:"ls" help:"List the keys, with their last use." example:"keys list"`
 	Revoke KeysRevoke `cmd:"" help:"Refuse a key on all nodes from now on, and close its connections." example:"keys revoke time-clock"`
 }
 

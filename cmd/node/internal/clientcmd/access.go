@@ -25,7 +25,7 @@ import (
 // Access holds the flags with which a client command finds a node and authenticates.
 type Access struct {
 	Server []string `default:"http://127.0.0.1:8080" placeholder:"URL" help:"URL of the node. Repeat it to name other nodes of its cluster as fallbacks."`
-	User   string   `help:"Demo user to act as, on a node in development mode: alice, bob, carol or dave. With an application's token: the user to publish for."`
+	User   string   `help:"Demo user to act as, on a node in development mode: alice, bob, carol or dave. For publish with an application's token: the user to publish for."`
 	Token  string   `env:"ROLLCALL_TOKEN" help:"Access token. Without one, --user fetches a token from a node in development mode."`
 
 	named map[string]string // user IDs by typed name; see lookUp

@@ -1,6 +1,9 @@
 package clustercmd
 
 import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"os"
@@ -16,7 +19,7 @@ import (
 // Certs holds the flags of the certs command.
 type Certs struct {
 	Dir     string        `default:"./secrets" help:"Directory of the certificate authority. Each node's secrets go into a subdirectory."`
-	Cluster string        `default:"rollcall" help:"Name of the cluster, as in the nodes' --cluster."`
+	Cluster string        `help:"Name of the cluster, as in the nodes' --cluster. Default: that of the authority in --dir, or rollcall."`
 	Valid   time.Duration `default:"8760h" help:"How long the nodes' certificates are valid."`
 	Nodes   []string      `arg:"" name:"node" help:"Name of a node, with hosts and addresses if other programs shall check them: n1=10.0.0.1,n1.example.com"`
 }
@@ -31,6 +34,7 @@ const (
 func (c *Certs) Run() error { return c.run(os.Stdout, time.Now()) }
 
 func (c *Certs) run(out io.Writer, now time.Time) error {
+	c.Cluster = cmp.Or(c.Cluster, clusterOfAuthority(c.Dir), "rollcall")
 	flags := serve.ClusterFlags{Cluster: c.Cluster}
 	if err := flags.Check(); err != nil {
 		return err
@@ -71,4 +75,16 @@ func (c *Certs) run(out io.Writer, now time.Time) error {
 	}
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// clusterOfAuthority returns the cluster for which this command has made the authority in dir, or "".
+func clusterOfAuthority(dir string) string {
+	text, _ := os.ReadFile(filepath.Join(dir, "ca.pem")) // devca.Write reports an authority that cannot be read
+	if block, _ := pem.Decode(text); block != nil {
+		if ca, err := x509.ParseCertificate(block.Bytes); err == nil {
+			_, cluster, _ := strings.Cut(ca.Subject.CommonName, "Rollcall development authority of ")
+			return cluster
+		}
+	}
+	return ""
 }

@@ -1,6 +1,9 @@
 package clustercmd
 
 import (
+	"crypto/tls"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,6 +11,7 @@ import (
 	"time"
 
 	"rollcall/cmd/serve"
+	"rollcall/internal/testkit"
 )
 
 func TestCerts(t *testing.T) {
@@ -42,5 +46,16 @@ func TestCerts(t *testing.T) {
 		if err := c.run(&out, now); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", c, err, want)
 		}
+	}
+}
+
+func TestFurtherCertificatesNameTheClusterOfTheAuthority(t *testing.T) {
+	dir := t.TempDir()
+	testkit.Must(t, (&Certs{Dir: dir, Cluster: "prod", Valid: time.Hour, Nodes: []string{"n1"}}).run(io.Discard, time.Now()))
+	testkit.Must(t, (&Certs{Dir: dir, Valid: time.Hour, Nodes: []string{"n2"}}).run(io.Discard, time.Now()))
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "n2", "node.pem"), filepath.Join(dir, "n2", "node-key.pem"))
+	testkit.Must(t, err)
+	if got := fmt.Sprint(pair.Leaf.URIs); got != "[rollcall://prod/node]" {
+		t.Errorf("the certificate names %s", got)
 	}
 }
