@@ -104,7 +104,7 @@ func TestEveryQueryParameterIsDescribed(t *testing.T) {
 		case pattern == "GET /dev/token":
 			read = submatches(`Form\.Get\("(\w+)"`, readSource(t, "gateway/auth/devissuer/serve.go"))
 		case pattern == "GET /v1/explain":
-			read = submatches(`"(\w+)\.*"`, submatches(`unread\.Parts\((.*?)\)`, readSource(t, "internal/admin/explain.go"))[0])
+			read = submatches(`"(\w+)\.*"`, submatches(`warnings\.IgnoredParts\((.*?)\)`, readSource(t, "internal/admin/explain.go"))[0])
 		case strings.Contains(declared, "withQuery"), strings.Contains(pattern, "/admin/v1/directory/"): // its refusal lists the parameters
 			refusal := c.call(400, "operator", pattern+"?unknown=1", "")["error"].(object)["message"].(string)
 			_, list, _ := strings.Cut(refusal, "want ")
