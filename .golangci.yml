@@ -222,6 +222,10 @@ linters:
       - path: _test\.go$|/actortest/
         text: only the programs under cmd print|wait for a condition
         linters: [forbidigo]
+      # kong reads every occurrence of a tag.
+      - path: ^cmd/
+        text: duplicate struct tag "example"
+        linters: [staticcheck]
       # Answers read from a raw connection: closing the connection is all there is.
       - path: ^gateway/wsconn/.*_test\.go$
         linters: [bodyclose]

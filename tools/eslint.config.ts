@@ -19,6 +19,7 @@ export default defineConfig(
       // The plugin's other rules serve React's compiler, which the project does not use.
       'react-hooks/rules-of-hooks': 'error',
       'react-hooks/exhaustive-deps': 'error',
+      '@typescript-eslint/no-unused-vars': ['error', { ignoreRestSiblings: true }],
       // Node's test runner awaits its tests and suites itself.
       '@typescript-eslint/no-floating-promises': [
         'error',

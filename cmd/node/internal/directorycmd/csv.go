@@ -160,8 +160,6 @@ type DirectoryExport struct {
 	adminapi.Client `embed:""`
 	Tenant          *string `help:"The tenant's GUID or name, where there are several."`
 	Separator       string  `default:"comma" enum:"comma,semicolon" help:"comma, or semicolon for spreadsheets in languages that write a decimal comma."`
-
-	out io.Writer // nil means standard output
 }
 
 // Run prints the directory.
