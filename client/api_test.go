@@ -123,7 +123,7 @@ var feedFaults = map[string]struct {
 		{"POST b t2 1", 200, changeLine("2", alice) + errorLine("moved", 1000)},
 		{"POST a t2 2", 410, errorLine("resync", 0)},
 	}, "(0)1(1)2(2)", client.ErrResync},
-	"the first release": {[]exchange{
+	"release 0.1.0": {[]exchange{
 		{"POST a t1", 405, errorLine("method_not_allowed", 0)},
 		{"GET a t1", 200, changeLine("1", bob) + changeLine("2", alice)},
 		{"POST a t1 2", 403, errorLine("forbidden", 0)},

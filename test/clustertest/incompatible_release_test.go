@@ -41,13 +41,13 @@ func testFirstReleaseIsLeftAlone(t *testing.T) {
 	testkit.Must(t, throughout(3*time.Second, func() error {
 		v, err := r.node.view()
 		if err == nil && (len(v.live()) != 1 || v.Shards.Served != v.Shards.Total) {
-			err = fmt.Errorf("the first release has given it something: %+v", v)
+			err = fmt.Errorf("release 0.1.0 has given it something: %+v", v)
 		}
 		return errors.Join(err, keepsOut(ahead, reason))
 	}))
 	r.stop(t)
 	if err := testkit.Poll(maxWait, ahead.ready); err != nil {
-		t.Errorf("the first release is gone: %v", err)
+		t.Errorf("release 0.1.0 is gone: %v", err)
 	}
 }
 

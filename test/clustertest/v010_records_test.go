@@ -42,7 +42,7 @@ func testFirstReleaseShortRecords(t *testing.T) {
 		refused = errors.Join(refused, say(i, `{"source":"location","key":"manual","locationType":"unspecified"}`))
 	}
 	if err := errors.Join(r.node.signal(syscall.SIGTERM), r.node.wait(drainTime)); err != nil {
-		t.Logf("the first release has met such a record: %v", err)
+		t.Logf("release 0.1.0 has met such a record: %v", err)
 	}
 	if refused != nil && !strings.Contains(r.node.tail(3000), "stored data is corrupt") {
 		t.Fatal(refused)

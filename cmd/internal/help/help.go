@@ -145,12 +145,12 @@ func unknownCommand(program *kong.Application, args []string) error {
 			continue
 		}
 		if nearest := nearest(parent, strings.ToLower(word)); nearest != nil {
-			return fmt.Errorf("%.40q is no command of %s: did you mean %q?", word, parent.FullPath(), nearest.FullPath())
+			return fmt.Errorf("%.40q is not a command of %s: did you mean %q?", word, parent.FullPath(), nearest.FullPath())
 		}
 		if examples := Examples(program.Name, parent); parent != program.Node && len(examples) > 0 {
 			return fmt.Errorf("unexpected argument %.40q: for example, run %s", word, examples[0])
 		}
-		return fmt.Errorf("%.40q is no command of %s: see %[2]s --help", word, parent.FullPath())
+		return fmt.Errorf("%.40q is not a command of %s: see %[2]s --help", word, parent.FullPath())
 	}
 	if len(parent.Children) > 0 && !runsAlone(parent) {
 		return fmt.Errorf("%s needs a subcommand: see %[1]s --help", parent.FullPath())

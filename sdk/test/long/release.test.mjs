@@ -4,7 +4,7 @@ import { browserTest } from '../browser.mjs';
 import { until } from '../node.mjs';
 import { RELEASED, startAppWith } from '../released.mjs';
 
-browserTest('tabs are neither blocked nor taken over by a tab with the SDK of the second release', async (t) => {
+browserTest('tabs are neither blocked nor taken over by a tab with the SDK of release 0.2.0', async (t) => {
   const { app, context, notes } = await startAppWith(t, 'cb9ce71');
   const old = await app.open(context, app.token('frank'), RELEASED);
   await old.reaches('connected');

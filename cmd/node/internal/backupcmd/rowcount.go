@@ -10,7 +10,7 @@ import (
 	"rollcall/presence"
 )
 
-// rowCount is the result of a Counter.
+// rowCount is the result of a rowCounter.
 type rowCount struct {
 	People int `json:"people"` // people in all tenants' directories, including deactivated ones
 	Keys   int `json:"keys"`   // API keys that are neither revoked nor expired
