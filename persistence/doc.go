@@ -34,6 +34,7 @@
 //	history/   the causes of recent changes (package history)
 //	ballast    reserved space
 //
-// Below 512 MiB or 5 % of free space, commits are refused with ErrStorageLow. Below 128 MiB the ballast is deleted, so
-// that running work can finish. An existing directory opens, read-only if necessary, as long as 128 MiB are free.
+// Below 5 % of free space (at least 512 MiB, at most 4 GiB), commits are refused with ErrStorageLow. Below 128 MiB the
+// ballast is deleted, so that running work can finish. An existing directory opens, read-only if necessary, as long as
+// 128 MiB are free.
 package persistence

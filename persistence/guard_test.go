@@ -48,7 +48,8 @@ func TestLowDiskRefusesCommitsUntilThereIsRoomAgain(t *testing.T) {
 	const mib = 1 << 20
 	for name, tt := range map[string]struct{ total, above, below, back uint64 }{
 		"512 MiB of a small disk": {4096 * mib, 513 * mib, 511 * mib, 570 * mib},
-		"5 % of a large disk":     {100_000 * mib, 5001 * mib, 4999 * mib, 5501 * mib},
+		"5 % of a larger disk":    {50_000 * mib, 2501 * mib, 2499 * mib, 2751 * mib},
+		"4 GiB of a large disk":   {1_000_000 * mib, 4097 * mib, 4095 * mib, 4506 * mib},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg, d := guarded(t, tt.total, tt.total)

@@ -236,7 +236,7 @@ func (j *judgement) checkDisk(n Node) {
 	case d.Full:
 		j.add("disks", Degraded, enlarge, "The disk of %s is full, so the node stores no changes.", n.Label())
 	case d.FreeBytes < 2*d.MinFreeBytes:
-		// Start with a mere note. On a large disk the limit is 5 % of its size, so gigabytes may still be free.
+		// Start with a mere note. The limit grows with the disk, so gigabytes may still be free.
 		level := Note
 		if d.FreeBytes-d.MinFreeBytes < minHeadroom {
 			level = Degraded

@@ -48,13 +48,14 @@ func (f *Failure) Done() <-chan struct{} { return f.done }
 
 // Limits of free space. Badger writes through memory maps, so a full disk would kill the process with SIGBUS.
 const (
-	lowFree     = 512 << 20 // commits are refused below this many free bytes, or below lowPercent of the disk
-	lowPercent  = 5
+	lowPercent  = 5 // commits are refused while less than this percentage of the disk is free, within the next two bounds
+	minLowFree  = 512 << 20
+	maxLowFree  = 4 << 30   // the files that Badger writes at a time do not grow with the disk
 	backPercent = 110       // commits are accepted again once the free space reaches this percentage of the limit
 	ScarceFree  = 128 << 20 // the ballast (a file that reserves space) is deleted below this many free bytes
 )
 
-func lowLimit(total uint64) uint64 { return max(lowFree, total/100*lowPercent) }
+func lowLimit(total uint64) uint64 { return min(max(total/100*lowPercent, minLowFree), maxLowFree) }
 
 // Guard watches the free space of the disk and manages the ballast, a file that is deleted when the disk is nearly
 // full. Its exported fields must be set before the first call.
