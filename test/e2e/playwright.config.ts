@@ -10,6 +10,7 @@ export default defineConfig({
   workers: 2, // the tests mostly wait; each file has a node of its own
   fullyParallel: false,
   forbidOnly: !!process.env.CI,
+  maxFailures: process.env.CI ? 5 : 0, // when no node starts, each test would wait for its timeout
   timeout: 120_000,
   expect: { timeout: 30_000 },
   // A test's tag is its tier. Without one it needs only bin/node and a browser, and is among the cheaper ones.
