@@ -152,6 +152,23 @@ func TestRunWithAChildNode(t *testing.T) {
 }
 
 // A running node is tested with each source of tokens, and with an objective that cannot be met.
+func TestUnlimitedPolicyLiftsTheQuotas(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	const text = `
+name: unlimited
+duration: 2s
+population: {users: 2, team: 2, contacts: {median: 1, most: 1}}
+connect: {over: 0s}
+activity: {kind: closed, in_flight: 2, pause: 150ms}
+policy: {unlimited: true}
+`
+	out, err := loadtest(t, "run", scenarioFile(t, text), "--report", filepath.Join(t.TempDir(), "out"), "--no-fsync")
+	if !strings.Contains(out, " denied 0 ") { // on a busy machine the run may be invalid, which does not matter here
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestRunAgainstATarget(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()

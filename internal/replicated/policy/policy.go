@@ -108,15 +108,14 @@ func Row(p *messages.Policy) *messages.Row {
 	return &messages.Row{Key: append([]byte{Prefix}, p.GetTenant()...), Version: p.GetVersion(), Value: value}
 }
 
+// decode does not apply Policy.Check, which has the limits for requests. A policy that was written under other limits
+// must stay in force, because the default that would replace it is open to all.
 func decode(r *messages.Row) (any, error) {
 	var wire messages.Policy
 	if err := wire.UnmarshalVT(r.Value); err != nil {
 		return nil, err
 	}
 	p, err := messages.ToPolicy(&wire)
-	if err == nil {
-		err = p.Check()
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -32,3 +32,17 @@ func TestOnlyValidAndNewerPoliciesComeIntoForce(t *testing.T) {
 		t.Errorf("got %v, %d invalid policies, and changes of %q; want 1 and \"ac\"", err, x.Dropped.Load(), changed)
 	}
 }
+
+// Skipping such a policy would put the default one in force, which is open to all.
+func TestStoredPolicyIsInForceBeyondTheLimitsOfRequests(t *testing.T) {
+	stored := presence.DefaultPolicy(presence.TenantID{'a'})
+	stored.Version, stored.Privacy, stored.Quotas.DevicePublish.Burst = 1, true, 1e6
+	store, done := storetest.New(1, time.Now), make(chan error, 1)
+	store.CommitPolicy(stored, func(err error) { done <- err })
+	testkit.Must(t, <-done)
+	p, err := Load(replicatedtest.Lone(t).Table, store, func(presence.TenantID) {})
+	testkit.Must(t, err)
+	if got := p.Get(stored.Tenant); !got.Privacy || got.Quotas != stored.Quotas {
+		t.Errorf("the policy in force is %+v", got)
+	}
+}
