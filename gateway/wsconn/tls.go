@@ -108,6 +108,7 @@ func (s *socket) decrypt(chunk []byte, on func(plain []byte) bool) (more bool, e
 	defer putBuffer(plain)
 	s.cipher.in = chunk
 	defer func() { s.cipher.in = nil }()
+	defer s.cipher.reclaimBuffer(s.cipher.lendBuffer(len(chunk)))
 	for {
 		n, answered, err := s.readRecord((*plain)[:readSize])
 		if answered {
