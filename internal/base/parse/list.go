@@ -14,6 +14,10 @@ var lineEnds = strings.NewReplacer("\n", ",", "\r", ",")
 func List(texts ...string) []string {
 	entries := make([]string, 0, len(texts))
 	for _, text := range texts {
+		if isPlain(text) { // programs send long lists of these
+			entries = append(entries, text)
+			continue
+		}
 		for _, entry := range presence.SplitIDs([]string{lineEnds.Replace(text)}) {
 			if !Empty(entry) {
 				entries = append(entries, strings.TrimSpace(entry))
@@ -21,6 +25,16 @@ func List(texts ...string) []string {
 		}
 	}
 	return entries
+}
+
+// isPlain reports whether text is one entry that needs no cleaning, such as a user's id.
+func isPlain(text string) bool {
+	for i := range len(text) {
+		if c := text[i]; (c < '-' || c > ':') && (c < 'a' || c > 'z') { // the first range has - . / : and the digits
+			return false
+		}
+	}
+	return text != ""
 }
 
 // Empty reports whether text has only white space and invisible characters, such as the byte order
