@@ -94,6 +94,30 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 	}
 }
 
+func TestDeviceStaysOnlineUntilAPostponedLoginIsDue(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Measuring()
+		u := n.OwnedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n2"})
+		nodes[2].Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
+		d := nodes[1].Connect(Bob, "desk")
+		d.Add(u)
+		Wait(time.Second)
+		d.Forget()
+		n.KillNode("n3")
+		n.Members("n1", "n2")
+		for _, node := range nodes[:2] {
+			if !node.Hosts(u) { // the owner must hear of it from the other node
+				node.ExpectLogin(30 * time.Second)
+			}
+		}
+		Wait(31 * time.Second)
+		d.NeverSaw(presence.Offline)
+		Wait(user.LoginQueueMemory + 4*user.LoginWaitStep)
+		d.Wants(u, presence.Offline, presence.ActOffline)
+	})
+}
+
 // Connections that have sent no hello delay other logins for only a second.
 func TestConnectionsWithoutHelloDelayLoginsOnlyBriefly(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {

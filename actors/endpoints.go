@@ -2,6 +2,7 @@ package actors
 
 import (
 	"context"
+	"time"
 
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
@@ -74,6 +75,10 @@ type (
 func (s *System) AdmitLogin(ctx context.Context) (greeted func(), err error) {
 	return s.admission.AdmitLogin(ctx)
 }
+
+// ExpectLogin reports that a new connection was refused for being too early, and told to come back after the given time.
+// Until then the owners extend the leases that run out, since the client may be a device whose node was lost.
+func (s *System) ExpectLogin(after time.Duration) { s.admission.ExpectLogin(after) }
 
 // Attach connects a client to its endpoint, creating the endpoint if necessary. The endpoint first calls
 // Conn.Welcome. An older connection of the same endpoint is closed with CloseSuperseded.

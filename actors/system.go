@@ -23,6 +23,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/machine"
 	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/panics"
@@ -162,7 +163,7 @@ func (s *System) startActors(c Config) {
 	s.gateway = endpoint.NewGateway(endpoint.Config{
 		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(),
 	})
-	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: group.DefaultLimits})
+	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: group.LimitsFor(machine.Memory())})
 	s.owner = user.NewOwner(user.Config{
 		Env: e, Writes: s.writes, Store: c.Store, Local: &s.gateway.Deliverer, HostSubscription: s.subscriptions.Host,
 		KeepsHistory: s.data.History.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },

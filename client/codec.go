@@ -120,7 +120,7 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 	case *messages.ClientFrame_Ack:
 		o.Type, o.Seq = "ack", x.Ack.Seq
 	case *messages.ClientFrame_Ping:
-		o.Type = "ping"
+		o.Type, o.Seq = "ping", x.Ping.GetSeq()
 	case *messages.ClientFrame_Activity:
 		o.Type, o.Active, o.Asleep = "activity", &x.Activity.Active, x.Activity.Asleep
 	case *messages.ClientFrame_Token:
@@ -159,30 +159,32 @@ func jsonTime(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC
 
 // jsonIn has the fields of all frames that a server sends.
 type jsonIn struct {
-	Type         string              `json:"type"`
-	ID           uint64              `json:"id"`
-	Time         uint64              `json:"time"`
-	Endpoint     string              `json:"endpoint"`
-	Session      string              `json:"session"`
-	URL          string              `json:"url"`
-	Resumed      bool                `json:"resumed"`
-	Watching     uint32              `json:"watching"`
-	User         string              `json:"user"`
-	UserName     string              `json:"userName"`
-	PingMs       int64               `json:"pingMs"`
-	MaxMessage   uint32              `json:"maxMessage"`
-	LazyAcks     bool                `json:"lazyAcks"`
-	Version      string              `json:"version"`
-	Refused      []string            `json:"refused"`
-	Unknown      []string            `json:"unknown"`
-	Users        []string            `json:"users"`
-	Code         string              `json:"code"`
-	Message      string              `json:"message"`
-	RetryAfterMs int64               `json:"retryAfterMs"`
-	AfterMs      int64               `json:"afterMs"`
-	DelayMs      int64               `json:"delayMs"`
-	Seq          uint64              `json:"seq"`
-	Items        []messages.ItemJSON `json:"items"`
+	Type            string              `json:"type"`
+	ID              uint64              `json:"id"`
+	Time            uint64              `json:"time"`
+	Endpoint        string              `json:"endpoint"`
+	Session         string              `json:"session"`
+	URL             string              `json:"url"`
+	Resumed         bool                `json:"resumed"`
+	Watching        uint32              `json:"watching"`
+	User            string              `json:"user"`
+	UserName        string              `json:"userName"`
+	PingMs          int64               `json:"pingMs"`
+	MaxMessage      uint32              `json:"maxMessage"`
+	LazyAcks        bool                `json:"lazyAcks"`
+	PingAfterMs     int64               `json:"pingAfterMs"`
+	IdlePingAfterMs int64               `json:"idlePingAfterMs"`
+	Version         string              `json:"version"`
+	Refused         []string            `json:"refused"`
+	Unknown         []string            `json:"unknown"`
+	Users           []string            `json:"users"`
+	Code            string              `json:"code"`
+	Message         string              `json:"message"`
+	RetryAfterMs    int64               `json:"retryAfterMs"`
+	AfterMs         int64               `json:"afterMs"`
+	DelayMs         int64               `json:"delayMs"`
+	Seq             uint64              `json:"seq"`
+	Items           []messages.ItemJSON `json:"items"`
 	jsonGroup
 }
 
@@ -198,6 +200,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 		f.Frame = &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 			Endpoint: in.Endpoint, Session: in.Session, Url: in.URL, Resumed: in.Resumed,
 			User: in.User, UserName: in.UserName, PingMs: in.PingMs, MaxMessage: in.MaxMessage, LazyAcks: in.LazyAcks,
+			PingAfterMs: in.PingAfterMs, IdlePingAfterMs: in.IdlePingAfterMs,
 		}}
 	case "batch":
 		batch := &messages.Batch{Seq: in.Seq}

@@ -11,8 +11,10 @@ import (
 
 	"github.com/coder/websocket"
 
+	"rollcall/internal/base/liveness"
 	"rollcall/limit"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 // link is one WebSocket connection. serve reads from it, and runs two more goroutines that write and renew the token.
@@ -30,10 +32,11 @@ type link struct {
 	hint     *hint // accessed only by the reading goroutine
 
 	// Guarded by c.mu.
-	liveness
-	refused *Error // the last error frame that had no request id
-	frames  limit.Bucket
-	acks    limit.Bucket
+	life      liveness.State
+	heardWall time.Time // the wall clock time of the last frame; that clock keeps running while the machine sleeps
+	refused   *Error    // the last error frame that had no request id
+	frames    limit.Bucket
+	acks      limit.Bucket
 }
 
 const (
@@ -44,7 +47,7 @@ const (
 )
 
 func newLink(c *Client, token string) *link {
-	l := &link{c: c, to: c.gateways.present(), token: token, expiring: make(chan struct{}, 1), liveness: liveness{heard: time.Now()}}
+	l := &link{c: c, to: c.gateways.present(), token: token, expiring: make(chan struct{}, 1), life: liveness.State{Heard: time.Now()}}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(c.ctx))
 	return l
 }
@@ -120,10 +123,16 @@ func (l *link) welcome(w *messages.Welcome) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l.reply(time.Now())
+	after := w.PingAfterMs
+	if c.cfg.Device == presence.Mobile {
+		after = w.IdlePingAfterMs
+	}
+	l.life.Welcome(after, time.Now())
 	c.list.settleHome(w.Url)
 	s := &c.session
-	s.receiver.SetLazy(w.LazyAcks)
+	if s.receiver.SetLazy(w.LazyAcks); l.life.After > 0 {
+		s.receiver.AckInPings()
+	}
 	if w.Resumed {
 		s.receiver.Ack() // the hello has already carried this acknowledgement
 	} else {
@@ -222,8 +231,8 @@ func (l *link) close(code websocket.StatusCode, text string) {
 func (l *link) hear() {
 	l.c.mu.Lock()
 	defer l.c.mu.Unlock()
-	l.heard = time.Now()
-	l.heardWall = l.heard.Round(0)
+	l.life.Heard = time.Now()
+	l.heardWall = l.life.Heard.Round(0)
 }
 
 func (l *link) handle(f *messages.ServerFrame) {
@@ -236,12 +245,12 @@ func (l *link) handle(f *messages.ServerFrame) {
 	case *messages.ServerFrame_Group:
 		c.receiveGroup(x.Group, now)
 	case *messages.ServerFrame_Pong:
-		l.reply(now)
+		l.life.Reply(now)
 	case *messages.ServerFrame_Done:
-		l.reply(now)
+		l.life.Reply(now)
 		c.answered(f.Id, answer{done: x.Done}, now)
 	case *messages.ServerFrame_Error:
-		l.reply(now)
+		l.life.Reply(now)
 		l.onError(f.Id, failure(x.Error), x.Error.Users, now)
 	case *messages.ServerFrame_Notice:
 		switch x.Notice.Code {
@@ -286,61 +295,4 @@ func (c *Client) receive(b *messages.Batch, now time.Time) {
 		c.list.latest[it.User] = p
 		c.feed.put(p)
 	}
-}
-
-// Timing of pings. The client must ping, because the kernel of a hung node keeps its connections open.
-const (
-	// The client leaves a silent node within 10 s: pingAfter, minPongWait and the first back-off add up to less.
-	pingAfter   = 5 * time.Second
-	minPongWait = 3 * time.Second
-	// These two apply while the node sends updates but no replies, so it may not be receiving. Their sum is below the
-	// 28 s after which the node shows the device as gone.
-	pingAfterReply = 10 * time.Second
-	deafPongWait   = 12 * time.Second
-	// pongWaitFactor is the ratio of the wait for a pong to the slowest recent one. It keeps the
-	// client with a node that is busy or far away.
-	pongWaitFactor = 4
-	// pongMemory is how long a slow pong extends the wait.
-	pongMemory = time.Minute
-)
-
-// liveness decides when to ping a node and when to give up on it.
-type liveness struct {
-	heard     time.Time
-	heardWall time.Time // the wall clock time of the last frame; that clock keeps running while the machine sleeps
-	replied   time.Time // time of the node's last reply to a frame of the client
-	pinged    time.Time // time of the unanswered ping; zero if there is none
-	slowest   time.Duration
-	slowestAt time.Time
-}
-
-// reply records that the node has answered a frame. Any answer counts as a pong.
-func (v *liveness) reply(now time.Time) {
-	if took := now.Sub(v.pinged); !v.pinged.IsZero() && took > v.recent(now) {
-		v.slowest, v.slowestAt = took, now
-	}
-	v.replied, v.pinged = now, time.Time{}
-}
-
-// recent returns the longest time that a pong has taken within pongMemory.
-func (v *liveness) recent(now time.Time) time.Duration {
-	if now.Sub(v.slowestAt) >= pongMemory {
-		return 0
-	}
-	return v.slowest
-}
-
-// pingAt returns when the next ping is due.
-func (v *liveness) pingAt() time.Time {
-	return v.heard.Add(min(pingAfter, v.replied.Sub(v.heard)+pingAfterReply))
-}
-
-// deadline returns the time at which to give up on the node. It is at most limit after the last frame.
-func (v *liveness) deadline(limit time.Duration) time.Time {
-	if v.pinged.IsZero() {
-		return v.heard.Add(limit)
-	}
-	wait := max(minPongWait, pongWaitFactor*v.recent(v.pinged))
-	pinged := v.pinged.Sub(v.heard)
-	return v.heard.Add(min(limit, max(pinged, pingAfter)+wait, pinged+max(deafPongWait, wait)))
 }

@@ -10,12 +10,12 @@ import (
 func TestSleepIsNoticedByTheWallClock(t *testing.T) {
 	l := &link{c: &Client{}, ping: defaultPing}
 	l.hear()
-	l.reply(l.heard)
-	if _, _, err := l.next(l.heard); err != nil {
+	l.life.Reply(l.life.Heard)
+	if _, _, err := l.next(l.life.Heard); err != nil {
 		t.Fatal(err)
 	}
 	l.heardWall = l.heardWall.Add(-time.Hour)
-	if _, _, err := l.next(l.heard); !errors.Is(err, ErrSilent) {
+	if _, _, err := l.next(l.life.Heard); !errors.Is(err, ErrSilent) {
 		t.Errorf("after an hour's sleep: %v", err)
 	}
 }

@@ -127,7 +127,7 @@ func (c *Client) connect() (time.Duration, *hint, error) {
 	up := time.Now()
 	err = l.serve()
 	c.mu.Lock()
-	c.session.lost, c.session.heard = time.Now(), l.heard
+	c.session.lost, c.session.heard = time.Now(), l.life.Heard
 	c.mu.Unlock()
 	return time.Since(up), l.hint, err
 }

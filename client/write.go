@@ -77,7 +77,7 @@ func (l *link) next(now time.Time) ([]byte, time.Duration, error) {
 	c := l.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	wake := l.deadline(2 * l.ping)
+	wake := l.life.Deadline(2 * l.ping)
 	if !now.Before(wake) || now.Sub(l.heardWall) >= 2*l.ping {
 		return nil, 0, ErrSilent
 	}
@@ -145,15 +145,19 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 }
 
 func (l *link) nextPing(now time.Time) ([]byte, time.Time, error) {
-	due := l.pingAt()
-	if !l.pinged.IsZero() {
+	due := l.life.PingAt()
+	if !l.life.Pinged.IsZero() {
 		return nil, time.Time{}, nil
 	}
 	if due.After(now) {
 		return nil, due, nil
 	}
-	l.pinged = now
-	b, err := l.c.codec.encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Ping{Ping: &messages.Ping{}}})
+	l.life.Pinged = now
+	ping, r := new(messages.Ping), &l.c.session.receiver
+	if _, owed := r.AckDue(); owed && l.life.After > 0 {
+		ping.Seq = r.Ack()
+	}
+	b, err := l.c.codec.encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Ping{Ping: ping}})
 	return b, now, err
 }
 

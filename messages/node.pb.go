@@ -578,10 +578,12 @@ type Subscribe struct {
 	Add           []*UserRun             `protobuf:"bytes,2,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []*UserRun             `protobuf:"bytes,3,rep,name=remove,proto3" json:"remove,omitempty"`
 	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`
-	End           bool                   `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`           // the endpoint is gone for good: its list is cleared
-	Gateway       string                 `protobuf:"bytes,6,opt,name=gateway,proto3" json:"gateway,omitempty"`    // node#incarnation that the endpoint is connected to; empty if unknown
-	Attached      int64                  `protobuf:"varint,7,opt,name=attached,proto3" json:"attached,omitempty"` // start of the connection in Unix ms; of two gateways, the one with the later time holds the endpoint
-	Write         *WriteStamp            `protobuf:"bytes,8,opt,name=write,proto3" json:"write,omitempty"`        // not set if the list is only read
+	End           bool                   `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`                                    // the endpoint is gone for good: its list is cleared
+	Gateway       string                 `protobuf:"bytes,6,opt,name=gateway,proto3" json:"gateway,omitempty"`                             // node#incarnation that the endpoint is connected to; empty if unknown
+	Attached      int64                  `protobuf:"varint,7,opt,name=attached,proto3" json:"attached,omitempty"`                          // start of the connection in Unix ms; of two gateways, the one with the later time holds the endpoint
+	Write         *WriteStamp            `protobuf:"bytes,8,opt,name=write,proto3" json:"write,omitempty"`                                 // not set if the list is only read
+	WithoutList   bool                   `protobuf:"varint,9,opt,name=without_list,json=withoutList,proto3" json:"without_list,omitempty"` // the sender needs only Subscribed.session; 0.3.0 and earlier read the list all the same
+	Peek          bool                   `protobuf:"varint,10,opt,name=peek,proto3" json:"peek,omitempty"`                                 // do not renew the list's lease, but set Subscribed.stale
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,12 +674,27 @@ func (x *Subscribe) GetWrite() *WriteStamp {
 	return nil
 }
 
+func (x *Subscribe) GetWithoutList() bool {
+	if x != nil {
+		return x.WithoutList
+	}
+	return false
+}
+
+func (x *Subscribe) GetPeek() bool {
+	if x != nil {
+		return x.Peek
+	}
+	return false
+}
+
 type Subscribed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Status                `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Targets       []*UserRun             `protobuf:"bytes,2,rep,name=targets,proto3" json:"targets,omitempty"`  // the whole list as it is stored now
 	Refused       []*UserRun             `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"`  // users that were not added because the list is full
 	Session       bool                   `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"` // the endpoint has a live session, which its gateway keeps alive
+	Stale         bool                   `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`     // the list's lease is due for renewal
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +753,13 @@ func (x *Subscribed) GetRefused() []*UserRun {
 func (x *Subscribed) GetSession() bool {
 	if x != nil {
 		return x.Session
+	}
+	return false
+}
+
+func (x *Subscribed) GetStale() bool {
+	if x != nil {
+		return x.Stale
 	}
 	return false
 }
@@ -3568,7 +3592,7 @@ const file_node_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\x06R\aversion\x12(\n" +
 	"\x05state\x18\x04 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x15\n" +
 	"\x05since\x18\x8c\x01 \x01(\x03R\x05since\x12\x18\n" +
-	"\afree_at\x18\x8d\x01 \x01(\x03R\x06freeAt\"\x8e\x02\n" +
+	"\afree_at\x18\x8d\x01 \x01(\x03R\x06freeAt\"\xc5\x02\n" +
 	"\tSubscribe\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12&\n" +
 	"\x03add\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\x03add\x12,\n" +
@@ -3577,13 +3601,17 @@ const file_node_proto_rawDesc = "" +
 	"\x03end\x18\x05 \x01(\bR\x03end\x12\x18\n" +
 	"\agateway\x18\x06 \x01(\tR\agateway\x12\x1a\n" +
 	"\battached\x18\a \x01(\x03R\battached\x12-\n" +
-	"\x05write\x18\b \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xb1\x01\n" +
+	"\x05write\x18\b \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12!\n" +
+	"\fwithout_list\x18\t \x01(\bR\vwithoutList\x12\x12\n" +
+	"\x04peek\x18\n" +
+	" \x01(\bR\x04peek\"\xc7\x01\n" +
 	"\n" +
 	"Subscribed\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12.\n" +
 	"\atargets\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\atargets\x12.\n" +
 	"\arefused\x18\x03 \x03(\v2\x14.rollcall.v1.UserRunR\arefused\x12\x18\n" +
-	"\asession\x18\x04 \x01(\bR\asession\"q\n" +
+	"\asession\x18\x04 \x01(\bR\asession\x12\x14\n" +
+	"\x05stale\x18\x05 \x01(\bR\x05stale\"q\n" +
 	"\x10KeepSubscription\x12.\n" +
 	"\aelement\x18\x01 \x01(\v2\x14.rollcall.v1.ElementR\aelement\x12-\n" +
 	"\x05write\x18\x02 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xfb\x01\n" +

@@ -253,10 +253,11 @@ type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	Device        string                 `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`                      // Desktop, Web, Mobile
-	Session       string                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                    // id of the session to resume
-	Ack           uint64                 `protobuf:"varint,5,opt,name=ack,proto3" json:"ack,omitempty"`                           // last sequence received in that session
-	LazyAcks      bool                   `protobuf:"varint,6,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"` // the client asks to acknowledge lazily
+	Device        string                 `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`                                  // Desktop, Web, Mobile
+	Session       string                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                                // id of the session to resume
+	Ack           uint64                 `protobuf:"varint,5,opt,name=ack,proto3" json:"ack,omitempty"`                                       // last sequence received in that session
+	LazyAcks      bool                   `protobuf:"varint,6,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"`             // the client asks to acknowledge lazily
+	UnstoredList  bool                   `protobuf:"varint,7,opt,name=unstored_list,json=unstoredList,proto3" json:"unstored_list,omitempty"` // the client sends its watch list in every new session, so it need not be stored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -329,6 +330,13 @@ func (x *Hello) GetAck() uint64 {
 func (x *Hello) GetLazyAcks() bool {
 	if x != nil {
 		return x.LazyAcks
+	}
+	return false
+}
+
+func (x *Hello) GetUnstoredList() bool {
+	if x != nil {
+		return x.UnstoredList
 	}
 	return false
 }
@@ -588,6 +596,7 @@ func (x *Ack) GetSeq() uint64 {
 
 type Ping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"` // acknowledges as an Ack does, if the welcome has ping_after_ms; 0 acknowledges nothing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +629,13 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Ping) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
 }
 
 type Activity struct {
@@ -933,19 +949,22 @@ func (*ServerFrame_Notice) isServerFrame_Frame() {}
 func (*ServerFrame_Group) isServerFrame_Frame() {}
 
 type Welcome struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Endpoint      string                 `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	Session       string                 `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
-	Url           string                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
-	Resumed       bool                   `protobuf:"varint,4,opt,name=resumed,proto3" json:"resumed,omitempty"`
-	User          string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
-	PingMs        int64                  `protobuf:"varint,6,opt,name=ping_ms,json=pingMs,proto3" json:"ping_ms,omitempty"`
-	MaxMessage    uint32                 `protobuf:"varint,7,opt,name=max_message,json=maxMessage,proto3" json:"max_message,omitempty"`
-	Watching      uint32                 `protobuf:"varint,8,opt,name=watching,proto3" json:"watching,omitempty"`
-	UserName      string                 `protobuf:"bytes,9,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"`   // set if the identity provider uses names
-	LazyAcks      bool                   `protobuf:"varint,10,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"` // the node agrees to lazy acknowledgements
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Endpoint        string                 `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	Session         string                 `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
+	Url             string                 `protobuf:"bytes,3,opt,name=url,proto3" json:"url,omitempty"`
+	Resumed         bool                   `protobuf:"varint,4,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	User            string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	PingMs          int64                  `protobuf:"varint,6,opt,name=ping_ms,json=pingMs,proto3" json:"ping_ms,omitempty"`
+	MaxMessage      uint32                 `protobuf:"varint,7,opt,name=max_message,json=maxMessage,proto3" json:"max_message,omitempty"`
+	Watching        uint32                 `protobuf:"varint,8,opt,name=watching,proto3" json:"watching,omitempty"`
+	UserName        string                 `protobuf:"bytes,9,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"`                            // set if the identity provider uses names
+	LazyAcks        bool                   `protobuf:"varint,10,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"`                          // the node agrees to lazy acknowledgements
+	UnstoredList    bool                   `protobuf:"varint,11,opt,name=unstored_list,json=unstoredList,proto3" json:"unstored_list,omitempty"`              // the session's watch list began empty, and is not stored
+	PingAfterMs     int64                  `protobuf:"varint,12,opt,name=ping_after_ms,json=pingAfterMs,proto3" json:"ping_after_ms,omitempty"`               // the silence after which a client should ping
+	IdlePingAfterMs int64                  `protobuf:"varint,13,opt,name=idle_ping_after_ms,json=idlePingAfterMs,proto3" json:"idle_ping_after_ms,omitempty"` // the same for a client that nobody is looking at
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
@@ -1046,6 +1065,27 @@ func (x *Welcome) GetLazyAcks() bool {
 		return x.LazyAcks
 	}
 	return false
+}
+
+func (x *Welcome) GetUnstoredList() bool {
+	if x != nil {
+		return x.UnstoredList
+	}
+	return false
+}
+
+func (x *Welcome) GetPingAfterMs() int64 {
+	if x != nil {
+		return x.PingAfterMs
+	}
+	return 0
+}
+
+func (x *Welcome) GetIdlePingAfterMs() int64 {
+	if x != nil {
+		return x.IdlePingAfterMs
+	}
+	return 0
 }
 
 type Done struct {
@@ -1822,14 +1862,15 @@ const file_wire_proto_rawDesc = "" +
 	"\runwatch_group\x18\x83\x01 \x01(\v2\x19.rollcall.v1.UnwatchGroupH\x00R\funwatchGroup\x12\x17\n" +
 	"\asent_at\x18\n" +
 	" \x01(\x04R\x06sentAtB\a\n" +
-	"\x05frame\"\x9a\x01\n" +
+	"\x05frame\"\xbf\x01\n" +
 	"\x05Hello\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
 	"\x06device\x18\x03 \x01(\tR\x06device\x12\x18\n" +
 	"\asession\x18\x04 \x01(\tR\asession\x12\x10\n" +
 	"\x03ack\x18\x05 \x01(\x04R\x03ack\x12\x1b\n" +
-	"\tlazy_acks\x18\x06 \x01(\bR\blazyAcks\"\xcb\x03\n" +
+	"\tlazy_acks\x18\x06 \x01(\bR\blazyAcks\x12#\n" +
+	"\runstored_list\x18\a \x01(\bR\funstoredList\"\xcb\x03\n" +
 	"\rSourcePublish\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -1854,8 +1895,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x06remove\x18\x02 \x03(\tR\x06remove\x12\x18\n" +
 	"\areplace\x18\x03 \x01(\bR\areplace\"\x17\n" +
 	"\x03Ack\x12\x10\n" +
-	"\x03seq\x18\x01 \x01(\x04R\x03seq\"\x06\n" +
-	"\x04Ping\":\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\"\x18\n" +
+	"\x04Ping\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\":\n" +
 	"\bActivity\x12\x16\n" +
 	"\x06active\x18\x01 \x01(\bR\x06active\x12\x16\n" +
 	"\x06asleep\x18\x02 \x01(\bR\x06asleep\"$\n" +
@@ -1872,7 +1914,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06notice\x18\a \x01(\v2\x13.rollcall.v1.NoticeH\x00R\x06notice\x12/\n" +
 	"\x05group\x18\x82\x01 \x01(\v2\x16.rollcall.v1.GroupViewH\x00R\x05group\x12\x12\n" +
 	"\x04time\x18\b \x01(\x04R\x04timeB\a\n" +
-	"\x05frame\"\x8f\x02\n" +
+	"\x05frame\"\x85\x03\n" +
 	"\aWelcome\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x10\n" +
@@ -1885,7 +1927,10 @@ const file_wire_proto_rawDesc = "" +
 	"\bwatching\x18\b \x01(\rR\bwatching\x12\x1b\n" +
 	"\tuser_name\x18\t \x01(\tR\buserName\x12\x1b\n" +
 	"\tlazy_acks\x18\n" +
-	" \x01(\bR\blazyAcks\"\xf6\x01\n" +
+	" \x01(\bR\blazyAcks\x12#\n" +
+	"\runstored_list\x18\v \x01(\bR\funstoredList\x12\"\n" +
+	"\rping_after_ms\x18\f \x01(\x03R\vpingAfterMs\x12+\n" +
+	"\x12idle_ping_after_ms\x18\r \x01(\x03R\x0fidlePingAfterMs\"\xf6\x01\n" +
 	"\x04Done\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x18\n" +
 	"\arefused\x18\x02 \x03(\tR\arefused\x12\x1a\n" +

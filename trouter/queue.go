@@ -531,7 +531,8 @@ func Backoff(n int) time.Duration {
 const (
 	// LazyWindow is the maximum number of batches in flight to a lazy client.
 	LazyWindow = 32
-	// LazyAckDelay replaces [AckDelay] for a lazy client. The node first resends after 8 s.
+	// LazyAckDelay replaces [AckDelay] for a lazy client. Nodes up to 0.3.0 first resend after 8 s. Later ones wait
+	// for 30 s, so that a client can acknowledge in its next ping instead.
 	LazyAckDelay = 5 * time.Second
 	// LazyAckBytes is the size of unacknowledged batches at which a lazy client acknowledges at once, to free the
 	// node's queue.
@@ -541,6 +542,6 @@ const (
 // Lazy returns a copy of l for a client that acknowledges lazily.
 func (l *Limits) Lazy() Limits {
 	lazy := *l
-	lazy.Window, lazy.skipped = LazyWindow, 3
+	lazy.Window, lazy.skipped = LazyWindow, 5
 	return lazy
 }

@@ -19,11 +19,12 @@ type Receiver struct {
 	owed      int32  // number of batches that arrived since the last Ack
 	owedBytes int32
 	due       time.Time
-	window    int
+	window    int32
+	inPings   bool // see AckInPings
 }
 
 // Open sets the server's window, from 1 to [MaxWindow]. The default is MaxWindow.
-func (r *Receiver) Open(window int) { r.window = min(max(window, 1), MaxWindow) }
+func (r *Receiver) Open(window int) { r.window = int32(min(max(window, 1), MaxWindow)) }
 
 // Batch records the arrival of a batch and reports whether its items should be applied. It returns false for a
 // duplicate, and for a batch that is too far ahead; the server will resend the latter.
@@ -104,7 +105,7 @@ func (r *Receiver) isAhead(seq uint64) bool {
 // prompt returns the number of unacknowledged batches that triggers an immediate acknowledgement. It is half the
 // window, so that the server can keep sending.
 func (r *Receiver) prompt() int {
-	window := r.window
+	window := int(r.window)
 	if window == 0 {
 		window = MaxWindow
 	}
@@ -120,11 +121,15 @@ func (r *Receiver) owe(at time.Time) {
 // SetLazy records whether the node of a new connection has agreed to lazy acknowledgements. Call it instead of
 // [Receiver.Open].
 func (r *Receiver) SetLazy(agreed bool) {
-	r.window = MaxWindow
+	r.window, r.inPings = MaxWindow, false
 	if agreed {
 		r.window = LazyWindow
 	}
 }
+
+// AckInPings records that the client acknowledges in each of its pings, so that an acknowledgement that is not urgent can
+// wait for the next one. Call it after [Receiver.SetLazy], if the node has announced an interval of pings.
+func (r *Receiver) AckInPings() { r.inPings = true }
 
 // SizedBatch is like [Receiver.Batch] for a receiver that may be lazy. size is the size of the batch's frame in bytes.
 func (r *Receiver) SizedBatch(seq uint64, size int, now time.Time) bool {
@@ -135,8 +140,14 @@ func (r *Receiver) SizedBatch(seq uint64, size int, now time.Time) bool {
 }
 
 func (r *Receiver) delay() time.Duration {
-	if r.window == LazyWindow {
-		return LazyAckDelay
+	switch {
+	case r.window != LazyWindow:
+		return AckDelay
+	case r.inPings:
+		return pingAckDelay
 	}
-	return AckDelay
+	return LazyAckDelay
 }
+
+// pingAckDelay is longer than the time between two pings, and shorter than the wait for the first resend.
+const pingAckDelay = 25 * time.Second

@@ -16,6 +16,7 @@ import (
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
 	"rollcall/cmd/settings"
+	"rollcall/internal/base/liveness"
 	"rollcall/internal/node"
 	"rollcall/persistence"
 )
@@ -86,8 +87,12 @@ func (s *Flags) checkLimits() error {
 	if s.MinCopies < 1 || s.MinCopies > topology.Replicas {
 		copies = fmt.Errorf("--min-copies %d: a user is held by up to %d nodes, use a number from 1 to %[2]d", s.MinCopies, topology.Replicas)
 	}
-	return errors.Join(atLeastOne("--max-sockets", s.MaxSockets), atLeastOne("--max-sockets-per-address", s.PerAddress),
-		atLeastOne("--max-handshakes", s.Handshakes), copies)
+	var pings error
+	if s.PingAfter != 0 && (s.PingAfter < time.Second || s.PingAfter > liveness.IdlePingAfter) {
+		pings = fmt.Errorf("--ping-after %s: use a time from 1s to %s", s.PingAfter, liveness.IdlePingAfter)
+	}
+	return errors.Join(atLeastOne("--max-sockets", cmp.Or(s.MaxSockets, 1)), atLeastOne("--max-sockets-per-address", s.PerAddress),
+		atLeastOne("--max-handshakes", cmp.Or(s.Handshakes, 1)), copies, pings)
 }
 
 func (s *Flags) checkTLS(p keyPair) error {

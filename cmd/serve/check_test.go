@@ -25,7 +25,7 @@ func TestVerifyNamesTheLine(t *testing.T) {
 	save(t, "empty", "\n")
 	save(t, "template", "${ROLLCALL_ADMIN_TOKEN}\n")
 	for file, want := range map[string]string{
-		"max-sockets: 1\nmax-handshakes: 0":                   "c:2: --max-handshakes is at least 1",
+		"max-sockets: 1\nmax-handshakes: -1":                  "c:2: --max-handshakes is at least 1",
 		"name: my node\nmin-copies: 4":                        "0-9 . - _\nc:2: --min-copies 4",
 		"admin-listen: 8081":                                  `c:1: --admin-listen "8081" is not host:port`,
 		"listen: 8080":                                        `c:1: --listen "8080" is not host:port`,

@@ -9,6 +9,7 @@ import (
 	"os"
 	"reflect"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
@@ -17,6 +18,8 @@ import (
 	"rollcall/cmd/settings"
 	"rollcall/gateway/front"
 	"rollcall/internal/admin"
+	"rollcall/internal/node/headroom"
+	"rollcall/panics"
 	"rollcall/persistence"
 )
 
@@ -35,9 +38,9 @@ type Flags struct {
 	PublicURL     string   `name:"public-url" help:"URL under which clients reach the node. Default: the listening address."`
 	Origin        []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com."`
 	NotifyHost    []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may receive webhook calls even though its addresses are not public. Repeatable."`
-	MaxSockets    int      `default:"15000" help:"Sockets and event streams in total."`
+	MaxSockets    int      `help:"Sockets and event streams in total. Default: one for each 64 KiB of memory, and at least 15,000."`
 	PerAddress    int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; behind a proxy see --trusted-proxy."`
-	Handshakes    int      `name:"max-handshakes" default:"500" help:"New sockets a second."`
+	Handshakes    int      `name:"max-handshakes" help:"New sockets a second. Default: 1,000 for each CPU, and fewer while the cluster is busy."`
 	TLSCert       string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
 	TLSKey        string   `type:"existingfile" help:"Private key in PEM."`
 	AdminTLSCert  string   `name:"admin-tls-cert" type:"existingfile" help:"Certificate chain in PEM; with --admin-tls-key, --admin-listen requires TLS from other machines."`
@@ -51,6 +54,7 @@ type Flags struct {
 	AcceptUserIDs string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The error that refuses such a change contains the code."`
 
 	FeedRetention time.Duration `default:"72h" help:"How long the change feed keeps a change: from 10m to 672h, which is 28 days. Give all nodes the same time."`
+	PingAfter     time.Duration `default:"5s" help:"Silence after which an active client pings its node, from 1s to 15s. It leaves a hung node 3 s later. A longer time costs the node less."`
 
 	LogFlags     `embed:""`
 	TraceFlags   `embed:""`
@@ -79,6 +83,14 @@ func (s *Flags) Run(ctx context.Context) (err error) {
 	if !m.log.json {
 		m.announce(os.Stdout)
 	}
+	var adapting sync.WaitGroup
+	defer adapting.Wait()
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	adapting.Go(func() {
+		defer panics.New(m.log.Logger, nil, nil).One("the garbage collector's headroom")
+		headroom.Run(running)
+	})
 	return m.wait(ctx)
 }
 

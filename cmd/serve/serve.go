@@ -72,7 +72,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	c := node.Config{
 		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout, DrainDelay: s.DrainDelay,
 		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.notifyHosts(), Build: Build(), LogRequests: logs.requests.Load,
-		LDAP: s.ldap(),
+		LDAP: s.ldap(), PingAfter: s.PingAfter,
 	}
 	limitMemory(c.Log, memlimit.FromCgroup)
 	c.Graph = func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f, Demo: dev}) }
@@ -132,10 +132,11 @@ func firstFailure() (<-chan error, func(error)) {
 }
 
 func (s *Flags) limits() front.Limits {
-	return front.Limits{
-		Sockets: s.MaxSockets, PerAddress: s.PerAddress,
-		Handshakes: limit.Rate{Count: s.Handshakes, Per: time.Second, Burst: s.Handshakes},
+	l := front.Limits{Sockets: s.MaxSockets, PerAddress: s.PerAddress}
+	if s.Handshakes > 0 {
+		l.Handshakes = limit.Rate{Count: s.Handshakes, Per: time.Second, Burst: s.Handshakes}
 	}
+	return l
 }
 
 // ack returns the number of nodes that must store a change before it is acknowledged, or 0 for all replicas.

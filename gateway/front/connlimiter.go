@@ -24,7 +24,8 @@ type ConnLimiter struct {
 	proxies Proxies
 	now     func() time.Time
 
-	refused func(Refused) // called when a connection is closed because of a limit
+	refused   func(Refused)            // called when a connection is closed because of a limit
+	postponed func(wait time.Duration) // called when a client is told to wait for its turn
 
 	mu       sync.Mutex
 	most     int // maximum number of connections of both kinds, derived from the limit of open files
@@ -33,6 +34,7 @@ type ConnLimiter struct {
 	sockets  map[netip.Addr]int
 	requests addressConns
 	rate     limit.Bucket
+	lastTurn time.Time // see nextTurn
 	memory   int64
 	measured time.Time
 	measure  func() int64
@@ -49,7 +51,7 @@ func newConnLimiter(l Limits, now func() time.Time) *ConnLimiter {
 	}
 	return &ConnLimiter{
 		limits: l, now: now, measure: memoryInUse, refused: func(Refused) {}, most: math.MaxInt, http: newRequestConns(),
-		sockets: make(map[netip.Addr]int), requests: newAddressConns(),
+		sockets: make(map[netip.Addr]int), requests: newAddressConns(), postponed: func(time.Duration) {},
 	}
 }
 
@@ -100,15 +102,35 @@ func (l *ConnLimiter) Acquire(remote string) (ConnSlot, error) {
 		return ConnSlot{}, ErrMemory
 	}
 	if ok, _ := l.rate.Take(now, l.limits.Handshakes); !ok {
-		return ConnSlot{}, ErrConnections.With("too many new connections at once, try again").After(spread())
+		wait := l.nextTurn(now)
+		l.postponed(wait)
+		return ConnSlot{}, ErrConnections.With("too many new connections at once, try again").After(wait)
 	}
 	l.total++
 	l.sockets[from]++
 	return ConnSlot{l, from}, nil
 }
 
-// spread returns a random retry delay of 1 to 30 s, so that clients that were refused together do not return together.
-func spread() time.Duration { return time.Second + rand.N(29*time.Second) }
+// The bounds of a refused client's wait.
+const (
+	leastWait = time.Second
+	mostWait  = 30 * time.Second
+)
+
+// spread returns a random retry delay, so that clients that were refused together do not return together.
+func spread() time.Duration { return leastWait + rand.N(mostWait-leastWait) }
+
+// nextTurn returns how long a client that exceeded the rate of handshakes should wait. Clients get consecutive turns at
+// that rate, so they wait no longer than the limit requires.
+func (l *ConnLimiter) nextTurn(now time.Time) time.Duration {
+	r := l.limits.Handshakes
+	wait := max(l.lastTurn.Sub(now), leastWait) + r.Per/time.Duration(max(r.Count, 1))
+	if wait > mostWait {
+		return spread()
+	}
+	l.lastTurn = now.Add(wait)
+	return wait
+}
 
 // short reports whether memory use has reached Limits.Memory. The measurement may be up to memoryEvery old.
 func (l *ConnLimiter) short(now time.Time) bool {

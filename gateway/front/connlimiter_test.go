@@ -215,3 +215,18 @@ func TestSocketsLeaveFilesForRequests(t *testing.T) {
 		t.Error("there is no place for a health check")
 	}
 }
+
+func TestClientsBeyondTheRateGetConsecutiveTurns(t *testing.T) {
+	l, _ := limiterFor(Limits{Handshakes: limit.Rate{Count: 10, Per: time.Second, Burst: 1}})
+	var announced time.Duration
+	l.postponed = func(wait time.Duration) { announced = wait }
+	if _, err := l.Acquire("10.0.0.1:1"); err != nil {
+		t.Fatal(err)
+	}
+	for turn := range time.Duration(20) {
+		_, err := l.Acquire("10.0.0.1:1")
+		if want := time.Second + (turn+1)*100*time.Millisecond; Refusal(err).RetryAfter != want || announced != want {
+			t.Fatalf("client %d waits %s, and the owners hear of %s, want %s", turn, Refusal(err).RetryAfter, announced, want)
+		}
+	}
+}

@@ -1,8 +1,10 @@
 package front
 
 import (
+	"cmp"
 	"hash/maphash"
 	"log/slog"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +17,8 @@ import (
 
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
+	"rollcall/internal/base/liveness"
+	"rollcall/internal/base/machine"
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/directory/source/claimsync"
 	"rollcall/limit"
@@ -39,6 +43,7 @@ type Config struct {
 	Limits     Limits
 	Origins    []string // origins of other web pages that may call the node, such as https://host
 	Proxies    Proxies
+	PingAfter  time.Duration // the silence after which active clients are asked to ping; 0 means 5 s
 
 	LogRequests func() bool     // reports whether to log every request; nil means false
 	Unreachable func() []string // returns the ids of gateways that recently dropped out of the cluster; may be nil
@@ -47,9 +52,9 @@ type Config struct {
 // Limits holds the limits of one node. A zero field selects the default. Limits that a tenant can lower are in its
 // policy instead.
 type Limits struct {
-	Sockets     int        // open sockets and streams; default 15,000
+	Sockets     int        // open sockets and streams; default one for each 64 KiB of memory, and at least 15,000
 	PerAddress  int        // connections from one address; default 200
-	Handshakes  limit.Rate // rate of new sockets; default 500 per second
+	Handshakes  limit.Rate // rate of new sockets; default 1,000 per second for each CPU
 	Queries     limit.Rate // rate of reads by one user or application; default 10 per second
 	TenantUsers int        // minimum number of users assumed for a tenant's publish budget; default 100
 	Memory      int64      // memory use in bytes at which new sockets are refused; default 85 % of GOMEMLIMIT
@@ -57,13 +62,15 @@ type Limits struct {
 
 func (l Limits) defaults() Limits {
 	if l.Sockets == 0 {
-		l.Sockets = 15_000
+		l.Sockets = machine.Sockets(machine.Memory())
 	}
 	if l.PerAddress == 0 {
 		l.PerAddress = 200
 	}
 	if l.Handshakes == (limit.Rate{}) {
-		l.Handshakes = limit.Rate{Count: 500, Per: time.Second, Burst: 500}
+		// A CPU can do about twice as many logins. Below this limit the cluster's backlog decides.
+		perSecond := 1000 * runtime.GOMAXPROCS(0)
+		l.Handshakes = limit.Rate{Count: perSecond, Per: time.Second, Burst: perSecond}
 	}
 	if l.Queries == (limit.Rate{}) {
 		l.Queries = limit.Rate{Count: 10, Per: time.Second, Burst: 10}
@@ -91,7 +98,7 @@ type Front struct {
 
 // New returns a Front. It does not validate c.
 func New(c Config) *Front {
-	c.Limits = c.Limits.defaults()
+	c.Limits, c.PingAfter = c.Limits.defaults(), cmp.Or(c.PingAfter, liveness.PingAfter)
 	if c.Usage == nil {
 		c.Usage = usage.NewLedger(c.Now, c.Actors.EachWatched)
 	}
@@ -100,7 +107,7 @@ func New(c Config) *Front {
 	f.refused = ratelog.New(c.Log, c.Now)
 	f.SetOrigins(c.Origins)
 	f.Conns.refused = func(why Refused) { f.RefuseConnection(why) }
-	f.Conns.proxies, f.Conns.usage = c.Proxies, c.Usage
+	f.Conns.proxies, f.Conns.usage, f.Conns.postponed = c.Proxies, c.Usage, c.Actors.ExpectLogin
 	f.callers.init()
 	f.tenants.init()
 	return f

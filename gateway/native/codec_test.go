@@ -80,6 +80,9 @@ func TestEncodersAppend(t *testing.T) {
 func TestAckFastPathAgreesWithTheJSONDecoder(t *testing.T) {
 	for text, quick := range map[string]bool{
 		`{"type":"ack","seq":1}`:                    true,
+		`{"type":"ping"}`:                           true,
+		`{"type":"ping","seq":12}`:                  true,
+		`{"type":"ping","seq":1x}`:                  false,
 		`{"type":"ack","seq":999999999999999999}`:   true,
 		`{"type":"ack","seq":18446744073709551615}`: false,
 		`{"type":"ack","seq":0}`:                    false,
@@ -91,12 +94,13 @@ func TestAckFastPathAgreesWithTheJSONDecoder(t *testing.T) {
 		`{"type":"ack","seq":1}}`:                   false,
 		`{"seq":1,"type":"ack"}`:                    false,
 	} {
-		seq, ok := plainAck([]byte(text))
+		kind, seq := upkeep([]byte(text))
+		ok := kind != ""
 		if ok != quick {
 			t.Errorf("%s: taken %v", text, ok)
 		}
 		var f frame
-		if err := front.Decode([]byte(text), &f); ok && (err != nil || f.Seq != seq || f.Type != typeAck) {
+		if err := front.Decode([]byte(text), &f); ok && (err != nil || f.Seq != seq || f.Type != kind) {
 			t.Errorf("%s: %d, the long way %d, %v", text, seq, f.Seq, err)
 		}
 	}

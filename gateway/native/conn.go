@@ -15,6 +15,7 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/wsconn"
 	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/liveness"
 	"rollcall/messages"
 )
 
@@ -56,7 +57,8 @@ func (s *stream) send(build func(b []byte) []byte) {
 func (s *stream) Welcome(a actors.Attached) {
 	s.queue(func(b []byte) []byte {
 		w := newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User))
-		w.WatchRate = watchRate.Count
+		w.WatchRate, w.Unstored = watchRate.Count, a.UnstoredList
+		w.PingAfterMS, w.IdlePingAfterMS = s.api.front.PingAfter.Milliseconds(), liveness.IdlePingAfter.Milliseconds()
 		b = s.codec.welcome(b, w)
 		return s.remarks.take(welcomeID).appendTo(b, s.codec.op())
 	})

@@ -41,6 +41,8 @@ type events struct {
 	brief   bool       // the client named no endpoint, so its endpoint ends with the stream
 	device  presence.Device
 	write   order.Write // orders the request's watch list among other writes to the endpoint
+	groups  []actors.GroupRequest
+	sight
 	endNote
 }
 
@@ -88,8 +90,11 @@ func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
 	if e.own, err = a.newWatching(e.id, q["watch"]); err != nil {
 		return at, err
 	}
+	if e.groups, err = groupRequests(e.id, q); err != nil {
+		return at, err
+	}
 	e.key = actors.EndpointKey{User: front.EndpointOwner(e.id), ID: rand.Text()}
-	if e.brief = e.own != nil && !q.Has("endpoint"); !e.brief {
+	if e.brief = (e.own != nil || e.groups != nil) && !q.Has("endpoint"); !e.brief {
 		if e.key.ID, err = front.EndpointID(q.Get("endpoint")); err != nil {
 			return at, err
 		}
@@ -101,6 +106,7 @@ func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
 	}
 	at.Opened = time.UnixMilli(e.write.Stamp.Version.Millis())
 	at.CountList = e.own == nil // no need to count the stored watch list if the request replaces it
+	at.UnstoredList = e.brief
 	at.Key, e.names = e.key, newUserNames(e.id, q["watch"])
 	if at.Device, err = parseDevice(q.Get("device")); err != nil {
 		return at, err
@@ -159,6 +165,11 @@ func (e *events) serve(attach actors.Attach) {
 		err = e.own.list(link, e.write)
 	}
 	cancel()
+	if err == nil && e.groups != nil {
+		var stop func()
+		stop, err = e.watchGroups()
+		defer stop()
+	}
 	switch {
 	case err != nil:
 		e.fail(err)
@@ -206,8 +217,8 @@ func (e *events) Welcome(a actors.Attached) {
 			id = a.Session + "/" + strconv.FormatUint(e.lastSeq, 10)
 		}
 	}
-	if e.own != nil {
-		_ = e.out.Queue(e.own.retry()) // if this fails, so does the next event, which closes the stream
+	if e.own != nil || e.brief {
+		_ = e.out.Queue(retryLine()) // if this fails, so does the next event, which closes the stream
 	}
 	e.event("welcome", id, plain(newWelcome(e.api.front, e.key, &a, e.id.UserName)))
 	e.lease.live(e.id)

@@ -39,6 +39,7 @@ type frame struct {
 	Session  string   `json:"session"`
 	Ack      uint64   `json:"ack"`
 	LazyAcks bool     `json:"lazyAcks"`
+	Unstored bool     `json:"unstoredList"`
 	Seq      uint64   `json:"seq"`
 	Add      []string `json:"add"`
 	Remove   []string `json:"remove"`
@@ -60,7 +61,7 @@ func (f *frame) Fields() []string {
 	case typePublish:
 		return append(f.Source.Fields(), "type", "id", "sentAt")
 	case typeHello:
-		own = "token endpoint device session ack lazyAcks"
+		own = "token endpoint device session ack lazyAcks unstoredList"
 	case typeWatch:
 		own = "add remove replace"
 	case typeUnwatch:
@@ -69,7 +70,7 @@ func (f *frame) Fields() []string {
 		own = "watch group offset size availabilities locations"
 	case typeUnwatchGroup:
 		own = "watch"
-	case typeAck:
+	case typeAck, typePing:
 		own = "seq"
 	case typeActivity:
 		own = "active asleep"
@@ -121,6 +122,11 @@ type welcome struct {
 	WatchRate  int    `json:"watchRate,omitempty"` // WebSocket only: watch frames per second that are exempt from the frame rate limit
 	LazyAcks   bool   `json:"lazyAcks,omitempty"`
 	Time       uint64 `json:"time"`
+
+	// These are only for a WebSocket.
+	Unstored        bool  `json:"unstoredList,omitempty"`
+	PingAfterMS     int64 `json:"pingAfterMs,omitempty"`
+	IdlePingAfterMS int64 `json:"idlePingAfterMs,omitempty"`
 }
 
 // maxMessage is the maximum size of a client's message, in bytes.

@@ -19,8 +19,8 @@ type jsonCodec struct{ names *userNames }
 func (jsonCodec) op() wsconn.Op { return wsconn.Text }
 
 func (jsonCodec) decode(payload []byte, into *frame) error {
-	if seq, ok := plainAck(payload); ok {
-		into.Type, into.Seq = typeAck, seq
+	if kind, seq := upkeep(payload); kind != "" {
+		into.Type, into.Seq = kind, seq
 		return nil
 	}
 	err := front.Decode(payload, into)
@@ -33,24 +33,29 @@ func (jsonCodec) decode(payload []byte, into *frame) error {
 	return err
 }
 
-// plainAck is a fast path that parses an acknowledgement in its most common form, without the JSON decoder. For any
-// other payload ok is false.
-func plainAck(payload []byte) (seq uint64, ok bool) {
+// upkeep is a fast path that parses a ping or an acknowledgement as the SDKs write it, without the JSON decoder. For any
+// other payload kind is empty.
+func upkeep(payload []byte) (kind string, seq uint64) {
+	if string(payload) == `{"type":"ping"}` {
+		return typePing, 0
+	}
+	kind = typeAck
 	rest, ok := bytes.CutPrefix(payload, []byte(`{"type":"ack","seq":`))
 	if !ok {
-		return 0, false
+		kind = typePing
+		rest, ok = bytes.CutPrefix(payload, []byte(`{"type":"ping","seq":`))
 	}
-	digits, ok := bytes.CutSuffix(rest, []byte("}"))
-	if !ok || len(digits) == 0 || len(digits) > 18 || digits[0] == '0' {
-		return 0, false
+	digits, closed := bytes.CutSuffix(rest, []byte("}"))
+	if !ok || !closed || len(digits) == 0 || len(digits) > 18 || digits[0] == '0' {
+		return "", 0
 	}
 	for _, c := range digits {
 		if c < '0' || c > '9' {
-			return 0, false
+			return "", 0
 		}
 		seq = seq*10 + uint64(c-'0')
 	}
-	return seq, true
+	return kind, seq
 }
 
 func (jsonCodec) welcome(b []byte, w *welcome) []byte {

@@ -30,7 +30,7 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 	case *messages.ClientFrame_Hello:
 		f.Type, f.Token, f.Endpoint = typeHello, x.Hello.GetToken(), x.Hello.GetEndpoint()
 		f.Device, f.Session, f.Ack = x.Hello.GetDevice(), x.Hello.GetSession(), x.Hello.GetAck()
-		f.LazyAcks = x.Hello.GetLazyAcks()
+		f.LazyAcks, f.Unstored = x.Hello.GetLazyAcks(), x.Hello.GetUnstoredList()
 	case *messages.ClientFrame_Publish:
 		f.Type, f.Source = typePublish, source(x.Publish)
 	case *messages.ClientFrame_Watch:
@@ -42,7 +42,7 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 	case *messages.ClientFrame_Ack:
 		f.Type, f.Seq = typeAck, x.Ack.GetSeq()
 	case *messages.ClientFrame_Ping:
-		f.Type = typePing
+		f.Type, f.Seq = typePing, x.Ping.GetSeq()
 	case *messages.ClientFrame_Activity:
 		active := x.Activity.GetActive()
 		f.Type, f.Active, f.Asleep = typeActivity, &active, x.Activity.GetAsleep()
@@ -87,6 +87,7 @@ func (protoCodec) welcome(b []byte, w *welcome) []byte {
 	return appendFrame(b, &messages.ServerFrame{Time: w.Time, Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 		Endpoint: w.Endpoint, Session: w.Session, Url: w.URL, Resumed: w.Resumed, User: w.User, UserName: w.UserName,
 		PingMs: w.PingMS, MaxMessage: uint32(w.MaxMessage), Watching: uint32(w.Watching), LazyAcks: w.LazyAcks,
+		UnstoredList: w.Unstored, PingAfterMs: w.PingAfterMS, IdlePingAfterMs: w.IdlePingAfterMS,
 	}}})
 }
 
@@ -133,9 +134,9 @@ func (protoCodec) notice(b []byte, n notice) []byte {
 	}}})
 }
 
-func (protoCodec) pong(b []byte) []byte {
-	return appendFrame(b, &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})
-}
+var protoPong = encoded(&messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})
+
+func (protoCodec) pong(b []byte) []byte { return append(b, protoPong...) }
 
 func appendFrame(b []byte, m *messages.ServerFrame) []byte { return append(b, encoded(m)...) }
 

@@ -56,7 +56,7 @@ type stream struct {
 	warning  atomic.Int64 // nanoseconds until the token expires, for a pending warning; 0 if none is pending
 	remarks  pendingRemarks
 
-	seesNobody atomic.Bool // see SetSeesOthers
+	sight
 	endNote
 }
 
@@ -198,7 +198,10 @@ func (s *stream) handle(f *frame) error {
 		return s.refresh(f)
 	case typePing:
 		s.send(s.codec.pong)
-		return nil
+		if f.Seq == 0 {
+			return nil
+		}
+		return s.link.Ack(f.Seq)
 	case typeBye:
 		return s.link.Stamped(w).Bye(f.ID)
 	case typeHello:
@@ -342,7 +345,7 @@ func (s *stream) attach(f *frame) error {
 	}
 	link, err := s.api.front.Attach(ctx, actors.Attach{
 		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, LazyAcks: f.LazyAcks, Conn: s,
-		Opened: time.UnixMilli(s.opened), CountList: true,
+		Opened: time.UnixMilli(s.opened), CountList: true, UnstoredList: f.Unstored,
 	})
 	if err != nil {
 		return err

@@ -187,9 +187,9 @@ func (a *API) newWatching(id *auth.Identity, named []string) (*watching, error) 
 	return &watching{users: users, remarks: said, wrote: make(chan struct{}, 1)}, nil
 }
 
-// retry returns the line that sets EventSource's reconnect delay. The delay is random, so that clients do not all
+// retryLine returns the line that sets EventSource's reconnect delay. The delay is random, so that clients do not all
 // reconnect at once.
-func (w *watching) retry() []byte {
+func retryLine() []byte {
 	after := leastSpread + rand.N(mostSpread-leastSpread)
 	return fmt.Appendf(nil, "retry: %d\n", after.Milliseconds())
 }

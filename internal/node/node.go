@@ -82,6 +82,7 @@ type Config struct {
 	LDAP *ldapsync.Config // the server from which the directory is filled; may be nil
 
 	DrainDelay time.Duration // time at the start of a drain during which the node reports not ready but still serves
+	PingAfter  time.Duration // see front.Config
 
 	Name        string // the node's name, shown to operators
 	Build       Build
@@ -253,7 +254,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 		Webhooks: n.webhooks, Usage: ledger, Directory: n.directory, SignIns: n.signIns,
 		Actors: n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
 		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, Proxies: c.Server.Proxies, LogRequests: c.LogRequests,
-		Unreachable: n.unreachableGateways,
+		Unreachable: n.unreachableGateways, PingAfter: c.PingAfter,
 	})
 	n.feed = changefeed.New(n.store, followersPerTenant)
 	n.feed.Join(changefeed.Peers{
@@ -267,7 +268,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	n.observe()
 	n.files = openFiles()
 	n.keepFiles()
-	n.warnOfFileLimit()
+	n.warnOfFileLimit(c.Limits.Sockets)
 	n.memory.start(n)
 	if err := n.join(c); err != nil {
 		return err
@@ -392,7 +393,7 @@ func (n *Node) SetExpect(members int) {
 func (n *Node) Reconfigure(limits front.Limits, origins []string) {
 	n.Front.Conns.SetLimits(limits)
 	n.Front.SetOrigins(origins)
-	n.warnOfFileLimit()
+	n.warnOfFileLimit(limits.Sockets)
 	if n.cluster != nil && n.cluster.credentials != nil {
 		n.cluster.credentials.Reload()
 	}

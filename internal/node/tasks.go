@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"rollcall/internal/base/machine"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/node/guard"
 	"rollcall/internal/node/wakeup"
@@ -185,9 +186,10 @@ func (n *Node) keepFiles() {
 	n.Front.Conns.SetMax(connectionsFor(n.files, n.store.Tables()))
 }
 
-// warnOfFileLimit logs a warning if the limit of open files is too low for the configured number of sockets.
-func (n *Node) warnOfFileLimit() {
-	wanted, tables := n.Front.Conns.Limits().Sockets, n.store.Tables()
+// warnOfFileLimit logs a warning if the limit of open files is too low for the configured number of sockets, or for
+// the smallest default if that is 0.
+func (n *Node) warnOfFileLimit(configured int) {
+	wanted, tables := cmp.Or(configured, machine.LeastSockets), n.store.Tables()
 	if need := FilesFor(wanted, tables); n.files < need-1 { // the Go runtime sets the limit to one less than the hard limit
 		n.log.Warn("the limit of open files allows fewer sockets than --max-sockets: raise it (LimitNOFILE= of a service, ulimit -n of a shell)",
 			"limit", n.files, "to", need, "connections", connectionsFor(n.files, tables), "max-sockets", wanted, "tables", tables)

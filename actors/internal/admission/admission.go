@@ -18,7 +18,8 @@ import (
 	"rollcall/messages"
 )
 
-// barrierTimeout bounds the wait for another member's answer to a backlog probe.
+// barrierTimeout bounds the wait for another member's answer to a backlog probe. It is also the delay that a failed probe
+// stands for.
 const barrierTimeout = 500 * time.Millisecond
 
 const (
@@ -38,14 +39,13 @@ type Control struct {
 	barriers     barriers
 	logins       *backlog.Gate
 	withoutHello atomic.Int64 // admitted connections whose hello is still awaited
-	// queuedAt is when a login was last admitted or given up after waiting for longLoginWait or more, in unix ms.
-	queuedAt     atomic.Int64
-	loginsQueued func()
+	queue        loginQueue
 }
 
 // New returns a Control. It calls loginsQueued whenever it learns that some gateway keeps logins waiting.
 func New(e *env.Env, loginsQueued func()) *Control {
-	c := &Control{env: e, loginsQueued: loginsQueued}
+	c := &Control{env: e, queue: loginQueue{env: e, note: loginsQueued}}
+	c.queue.timer.Target = &c.queue
 	c.logins = backlog.NewGate(backlog.Config{
 		Target: backlog.Foreground, MinRate: MinLoginRate, Delay: c.Backlog,
 		Unfinished: func() int { return int(c.withoutHello.Load()) + c.Lists.Unanswered() },
@@ -60,8 +60,7 @@ func (c *Control) AdmitLogin(ctx context.Context) (greeted func(), err error) {
 	err = c.logins.Wait(ctx)
 	c.env.Metrics.LoginsWaiting.Dec()
 	if time.Since(began) >= longLoginWait {
-		c.queuedAt.Store(c.env.Now().UnixMilli())
-		c.loginsQueued()
+		c.ExpectLogin(0)
 	}
 	if err != nil {
 		return nil, err
@@ -89,8 +88,11 @@ func (c *Control) Backlog(ctx context.Context) time.Duration {
 	delays := make(chan time.Duration, 2)
 	c.env.Node.GoAfterFlushes(func() { delays <- time.Since(began) })
 	if id, ok := c.barriers.next(c.env.Node); ok {
-		queued := c.env.Now().Sub(time.UnixMilli(c.queuedAt.Load())).Abs() < longLoginWait
-		c.env.Node.AskNode(id, &messages.Barrier{LoginsWait: queued}, barrierTimeout, func(any, error) {
+		c.env.Node.AskNode(id, &messages.Barrier{}, barrierTimeout, func(_ any, err error) {
+			if err != nil { // a full queue to the member fails at once
+				delays <- barrierTimeout
+				return
+			}
 			delays <- c.barriers.excess(id, time.Since(began))
 		})
 	} else {
@@ -111,7 +113,7 @@ func (c *Control) Backlog(ctx context.Context) time.Duration {
 // OnBarrier answers another member's backlog probe once all currently queued work is done.
 func (c *Control) OnBarrier(_ string, m *messages.Barrier, reply func(proto.Message)) {
 	if m.LoginsWait {
-		c.loginsQueued()
+		c.queue.note()
 	}
 	c.env.Node.GoAfterFlushes(func() { reply(m) })
 }
@@ -132,11 +134,15 @@ func (b *barriers) next(n *cluster.Node) (id string, ok bool) {
 	for range members {
 		b.count++
 		m := &members[b.count%len(members)]
-		if m.ID != n.ID && m.Roles&topology.Presence != 0 && m.Protocol >= env.ForwardProtocol && !n.Suspected(m.ID) {
+		if takesBarriers(n, m) && !n.Suspected(m.ID) {
 			return m.ID, true
 		}
 	}
 	return "", false
+}
+
+func takesBarriers(n *cluster.Node, m *topology.Member) bool {
+	return m.ID != n.ID && m.Roles&topology.Presence != 0 && m.Protocol >= env.ForwardProtocol
 }
 
 // excess returns how much longer a round trip to a member took than the shortest one so far.

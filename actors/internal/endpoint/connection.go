@@ -39,7 +39,7 @@ func isOpen(conn Conn) bool {
 }
 
 // onAttach accepts a new connection. A client that resumes gets only its unacknowledged batches. Otherwise the endpoint
-// reads the stored watch list and registers with every watched user again.
+// begins a new session, and registers with every watched user again.
 func (e *endpoint) onAttach(m *attach) {
 	if e.bye != nil {
 		// Finish the pending sign-out first. Gateway.Attach sees this endpoint end, and retries with a new one.
@@ -76,12 +76,17 @@ func (e *endpoint) onAttach(m *attach) {
 	resumed := e.resumes(m.Session, m.Ack)
 	if !resumed {
 		e.begin()
-		e.watches.clientVersions = m.Have
 	}
-	e.followPolicy()
+	if e.followPolicy(); !resumed {
+		if e.client.epoch > 1 { // another connection has created the endpoint since the list was read, and may have changed it
+			m.inherited = nil
+		}
+		e.watches.begin(m)
+	}
 	e.reportHiding()
 	e.client.conn.Welcome(Attached{
-		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: cmp.Or(e.watches.count(), m.inherited), LazyAcks: m.LazyAcks,
+		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: e.watches.count(),
+		LazyAcks: m.LazyAcks, UnstoredList: e.watches.unstored,
 	})
 	e.client.unwritten = true
 	m.done <- attachResult{link: &Link{endpoint: e, epoch: e.client.epoch}}
@@ -91,9 +96,7 @@ func (e *endpoint) onAttach(m *attach) {
 	if resumed {
 		e.onAck(ack{e.client.epoch, m.Ack})
 		e.sendAgain(e.queue.Replay(now))
-		return
 	}
-	e.watches.read()
 }
 
 // resumes reports whether a client can resume its session. The session argument must match the resume token, and the

@@ -74,6 +74,8 @@ type (
 		session secret
 		answer  *messages.Subscribed
 		err     error
+
+		withoutList bool // the request did not ask for the list
 	}
 	publishAnswer struct {
 		epoch  uint32

@@ -182,7 +182,7 @@ func TestListRequestThatPanicsIsAnsweredAndFreesItsSlot(t *testing.T) {
 		}
 		e := newEndpoint(r.Gateway, EndpointKey{alice, "x"}, 1)
 		e.mailbox = m
-		e.watches.requestList(nil, func(func(any, error)) { panic("on purpose") })
+		e.watches.requestList(listAnswer{}, func(func(any, error)) { panic("on purpose") })
 		if s := <-got; !errors.Is(s.err, messages.ErrInternal) || r.Admission.Lists.Unanswered() != 0 {
 			t.Errorf("the request was answered with %v, and %d slots are taken", s.err, r.Admission.Lists.Unanswered())
 		}

@@ -112,6 +112,9 @@ type Attach struct {
 
 	LazyAcks  bool // the client may delay its acknowledgements; see trouter.LazyWindow
 	CountList bool // read the stored watch list first, so that Attached.Watching is correct even for a new endpoint
+	// UnstoredList makes a new session begin with an empty watch list, which is not stored. A resumed session keeps its
+	// kind of list.
+	UnstoredList bool
 
 	// Opened is the System.ClusterTime at which the client opened the connection; zero means now. Of two connections of
 	// one endpoint, the one opened later wins, regardless of the order of their hellos.
@@ -125,6 +128,8 @@ type Attached struct {
 	Resumed  bool // the old session continues: watches are unchanged, and unacknowledged batches follow
 	Watching int  // the length of the watch list; see Attach.CountList
 	LazyAcks bool
+
+	UnstoredList bool
 }
 
 // Attach connects a client to its endpoint, creating the endpoint if necessary.
@@ -132,9 +137,9 @@ func (g *Gateway) Attach(ctx context.Context, a Attach) (*Link, error) {
 	if a.Opened.IsZero() {
 		a.Opened = g.Writes.ClusterTime()
 	}
-	inherited := 0
-	if a.CountList {
-		inherited = g.inheritedLength(ctx, a.Key)
+	var inherited *storedList
+	if a.CountList && !a.UnstoredList {
+		inherited = g.inherit(ctx, a.Key)
 	}
 	for {
 		e, err := g.open(a.Key)

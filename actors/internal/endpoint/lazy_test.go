@@ -18,7 +18,7 @@ func TestLazyClientHasAWideWindowAndLosesNothing(t *testing.T) {
 			Wait(time.Millisecond)
 		}
 		w.MustPublish(Alice, w.Busy())
-		for i, pause := range []time.Duration{7 * time.Second, 2 * time.Second} { // before and after the first re-send
+		for i, pause := range []time.Duration{29 * time.Second, 2 * time.Second} { // before and after the first re-send
 			Wait(pause)
 			if batches, _, _ := d.Count(); batches != 1+(i+1)*trouter.LazyWindow {
 				t.Errorf("%d batches at look %d", batches, i)

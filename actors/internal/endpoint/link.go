@@ -74,7 +74,7 @@ type Link struct {
 type (
 	attach struct {
 		Attach
-		inherited int // the length of the stored watch list that a new endpoint takes over
+		inherited *storedList // nil if the stored watch list has not been read
 		done      chan<- attachResult
 	}
 	attachResult struct {

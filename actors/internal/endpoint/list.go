@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/interest"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/messages"
@@ -38,11 +39,18 @@ type listChanges struct{ waiting []*watch }
 
 func (ws *endpointWatches) change(m *watch) {
 	e := ws.endpoint
+	if ws.unstored {
+		targets, refused := interest.ListChange(m.WatchChange).Apply(ws.targets(), e.gw.Policies.Of(e.key.User.Tenant).Quotas.WatchesPerEndpoint)
+		ws.reply(m, Answer{Watching: len(targets), Refused: ws.names(refused), OfWatch: true})
+		ws.apply(targets, false)
+		ws.nextChange()
+		return
+	}
 	wanted := m.waits
 	if wanted == nil {
 		wanted = e.client.stillWaits()
 	}
-	ws.requestList(m, func(done func(any, error)) {
+	ws.requestList(listAnswer{watch: m}, func(done func(any, error)) {
 		e.gw.Writes.SendAsync(m.write, cluster.User(e.key.User), func(at *messages.WriteStamp) any {
 			return &messages.Subscribe{
 				Endpoint: e.key.ID, Replace: m.Replace, Add: messages.FromUsers(m.Add), Remove: messages.FromUsers(m.Remove), Write: at,
@@ -87,6 +95,7 @@ func (ws *endpointWatches) onList(m listAnswer) {
 		return
 	}
 	if m.watch != nil {
+		ws.renewAt = e.gw.Now().Add(env.RenewListEvery).Unix()
 		ws.reply(m.watch, Answer{Watching: len(targets), Refused: ws.names(refused), OfWatch: true})
 	}
 	// If the owner has a session that this endpoint does not know of, the device published it through another gateway.
@@ -95,7 +104,14 @@ func (ws *endpointWatches) onList(m listAnswer) {
 		e.session.alive = true
 		e.session.lease(e.gw.Now().Add(env.LeaseTime + PingEvery))
 	}
-	ws.apply(targets, m.watch == nil)
+	if !m.withoutList && !ws.unstored {
+		ws.adopt(targets, m.watch == nil)
+	}
+}
+
+// adopt is like apply, and does not send the client the states that its hello has named.
+func (ws *endpointWatches) adopt(targets []presence.UserID, all bool) {
+	ws.apply(targets, all)
 	if ws.clientVersions != nil {
 		ws.seedVersions()
 	}
@@ -134,7 +150,7 @@ func (r *listRetry) Fire(*wheel.Timer, time.Time) { r.endpoint.mailbox.PostOwn(r
 
 func (ws *endpointWatches) onListRetry(r *listRetry) {
 	if r.session == ws.endpoint.resumeToken {
-		ws.read()
+		ws.read(ws.unstored)
 	}
 }
 
@@ -163,41 +179,60 @@ func (ws *endpointWatches) names(users []presence.UserID) []string {
 	return out
 }
 
-// read asks the user's actor for the endpoint's stored watch list, which also renews the list's lease.
-func (ws *endpointWatches) read() {
-	e := ws.endpoint
-	ws.renewAt = e.gw.Now().Add(env.RenewListEvery).Unix()
-	m := ws.listRequest()
-	ws.requestList(nil, func(done func(any, error)) { e.gw.Node.Ask(cluster.User(e.key.User), m, env.RequestTimeout, done) })
+// begin sets up the list of a new session.
+func (ws *endpointWatches) begin(m *attach) {
+	if ws.unstored || m.UnstoredList {
+		ws.apply(nil, true)
+	}
+	ws.unstored, ws.clientVersions = m.UnstoredList, m.Have
+	ws.read(ws.unstored || m.inherited != nil)
+	if m.inherited == nil {
+		return
+	}
+	if ws.adopt(m.inherited.targets, true); m.inherited.stale {
+		ws.renewAt = 0 // at the first heartbeat, unless a change renews it before
+	}
 }
 
-// listRequest returns the message that reads the stored list and tells the owner which gateway holds the endpoint.
-func (ws *endpointWatches) listRequest() *messages.Subscribe {
+// read tells the user's actor which gateway holds the endpoint. Unless withoutList is true, it also asks for the stored
+// watch list, which renews the list's lease.
+func (ws *endpointWatches) read(withoutList bool) {
 	e := ws.endpoint
-	return &messages.Subscribe{Endpoint: e.key.ID, Gateway: e.gw.Node.Name, Attached: e.client.openedAt}
+	ws.renewAt = e.gw.Now().Add(env.RenewListEvery).Unix()
+	m := ws.listRequest(withoutList)
+	ws.requestList(listAnswer{withoutList: withoutList}, func(done func(any, error)) {
+		e.gw.Node.Ask(cluster.User(e.key.User), m, env.RequestTimeout, done)
+	})
+}
+
+func (ws *endpointWatches) listRequest(withoutList bool) *messages.Subscribe {
+	e := ws.endpoint
+	return &messages.Subscribe{Endpoint: e.key.ID, Gateway: e.gw.Node.Name, Attached: e.client.openedAt, WithoutList: withoutList}
 }
 
 // renew extends the lease of the stored watch list without waiting for an answer.
 func (ws *endpointWatches) renew(now time.Time) {
 	e := ws.endpoint
-	if e.gw.Node.Tell(cluster.User(e.key.User), ws.listRequest()) != nil {
+	if e.gw.Node.Tell(cluster.User(e.key.User), ws.listRequest(ws.unstored)) != nil {
 		e.gw.Metrics.Dropped.Inc() // the next heartbeat tries again
 		return
 	}
 	ws.renewAt = now.Add(env.RenewListEvery).Unix()
 }
 
-// requestList calls send once the gateway's ListLimiter has a free slot, and posts the answer to the endpoint. send may
-// run concurrently with the endpoint's actor, so it must read only immutable state.
-func (ws *endpointWatches) requestList(w *watch, send func(done func(any, error))) {
+// requestList calls send once the gateway's ListLimiter has a free slot, and posts result with the answer to the endpoint.
+// send may run concurrently with the endpoint's actor, so it must read only immutable state.
+func (ws *endpointWatches) requestList(result listAnswer, send func(done func(any, error))) {
 	e := ws.endpoint
-	s, session := e.gw, e.resumeToken
+	s := e.gw
+	result.session = e.resumeToken
 	over := func(a any, err error) {
 		if next := s.Admission.Lists.Leave(); next != nil {
 			s.Node.Go(next)
 		}
-		answer, _ := a.(*messages.Subscribed)
-		e.mailbox.PostOwn(listAnswer{watch: w, session: session, answer: answer, err: err})
+		result.answer, _ = a.(*messages.Subscribed)
+		result.err = err
+		e.mailbox.PostOwn(result)
 	}
 	ask := func() {
 		if !ws.trySend(send, over) {
@@ -205,7 +240,8 @@ func (ws *endpointWatches) requestList(w *watch, send func(done func(any, error)
 		}
 	}
 	if !s.Admission.Lists.Enter(ask) {
-		e.mailbox.PostOwn(listAnswer{watch: w, session: session, err: messages.ErrOverloaded})
+		result.err = messages.ErrOverloaded
+		e.mailbox.PostOwn(result)
 	}
 }
 
@@ -216,18 +252,23 @@ func (ws *endpointWatches) trySend(send func(done func(any, error)), done func(a
 	return true
 }
 
-// InheritTimeout bounds how long the answer to a hello waits for the length of the endpoint's stored watch list.
+// InheritTimeout bounds how long the answer to a hello waits for the endpoint's stored watch list.
 const InheritTimeout = 250 * time.Millisecond
 
-// inheritedLength returns the length of the stored list that a new endpoint is about to take over. It returns 0 if the
-// endpoint already exists, if the gateway is busy with logins, or if the owner does not answer in time. Errors are
-// ignored, because the endpoint reads the list again.
-func (g *Gateway) inheritedLength(ctx context.Context, k EndpointKey) int {
+// storedList is a watch list that a new endpoint takes over.
+type storedList struct {
+	targets []presence.UserID
+	stale   bool // its lease is due for renewal
+}
+
+// inherit reads the stored list of an endpoint that is about to be created. It returns nil if the endpoint already
+// exists, if the gateway is busy with logins, or if the owner fails or is late. The endpoint then reads the list itself.
+func (g *Gateway) inherit(ctx context.Context, k EndpointKey) *storedList {
 	if g.endpoints.keyed(k) != nil || !g.Admission.Lists.EnterIfQuiet() {
-		return 0
+		return nil
 	}
 	got := make(chan *messages.Subscribed, 1)
-	g.Node.Ask(cluster.User(k.User), &messages.Subscribe{Endpoint: k.ID}, env.RequestTimeout, func(a any, _ error) {
+	g.Node.Ask(cluster.User(k.User), &messages.Subscribe{Endpoint: k.ID, Peek: true}, env.RequestTimeout, func(a any, _ error) {
 		if next := g.Admission.Lists.Leave(); next != nil {
 			g.Node.Go(next)
 		}
@@ -238,9 +279,10 @@ func (g *Gateway) inheritedLength(ctx context.Context, k EndpointKey) int {
 	defer cancel()
 	select {
 	case list := <-got:
-		targets, _ := messages.ToUsers(list.GetTargets())
-		return len(targets)
+		if targets, err := messages.ToUsers(list.GetTargets()); err == nil && list != nil && list.Error.Err() == nil {
+			return &storedList{targets, list.Stale}
+		}
 	case <-ctx.Done():
-		return 0
 	}
+	return nil
 }

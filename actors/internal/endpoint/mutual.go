@@ -41,12 +41,7 @@ func (e *endpoint) followPolicy() {
 		return
 	}
 	e.mutual = &mutualHiding{}
-	targets := make([]presence.UserID, len(e.watches.list))
-	for i, w := range e.watches.list {
-		targets[i] = e.gw.watched.at(w.number).id
-	}
-	slices.SortFunc(targets, presence.UserID.Compare)
-	e.watches.apply(targets, false)
+	e.watches.apply(e.watches.targets(), false)
 	e.reportHiding()
 }
 

@@ -18,6 +18,7 @@ type endpointWatches struct {
 	changes        *listChanges                         // the queued changes of the stored list; nil if no change is in progress
 	clientVersions map[presence.UserID]presence.Version // Attach.Have, kept until the stored list has been read
 	awaitsTurn     bool                                 // the endpoint is queued at the registrationPacer
+	unstored       bool                                 // the session's list is kept only here; see Attach.UnstoredList
 	renewAt        int64                                // when the stored list is next renewed, in unix seconds
 }
 
@@ -75,6 +76,19 @@ func (ws *endpointWatches) search(number uint32) int {
 		i++
 	}
 	return i
+}
+
+// targets returns the users that the client watches, sorted.
+func (ws *endpointWatches) targets() []presence.UserID {
+	e := ws.endpoint
+	targets := make([]presence.UserID, 0, len(ws.list))
+	for _, w := range ws.list {
+		if id := e.gw.watched.at(w.number).id; id != e.key.User || e.mutual == nil || !e.mutual.unlisted {
+			targets = append(targets, id)
+		}
+	}
+	slices.SortFunc(targets, presence.UserID.Compare)
+	return targets
 }
 
 // apply makes the endpoint watch exactly the targets, which must be sorted. New targets are queued for registration; if

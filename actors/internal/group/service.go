@@ -1,11 +1,11 @@
 // Package group serves watches of the directory's groups to the clients of one gateway.
 //
-// One goroutine does all the work. It takes the members of the watched groups from the directory, has the gateway's
-// endpoint.Observer register with each of them once, and counts them in a tally.Tally. At every tick it sends each
-// watch what has changed in its viewer's view.
+// One goroutine takes the members of the watched groups from the directory, has the gateway's endpoint.Observer register
+// with each of them once, and counts them in a groupcount.Tally. At every tick it lets all CPUs send each viewer what has
+// changed in that viewer's views, in one write.
 //
 // A watch belongs to one connection and is not stored. A frame is sent only if the viewer's view has changed, and its
-// time depends only on the ticks and on that watch's earlier frames. So neither the content nor the timing of frames
+// time depends only on the ticks and on that connection's earlier views. So neither the content nor the timing of frames
 // reveals a member who hides from the viewer. A slow connection gets fewer frames, and ends up with the newest view.
 package group
 
@@ -42,8 +42,15 @@ type Limits struct {
 	Rows        int64 // the maximum number of members in the windows of all watches; see Request.cost
 }
 
-// DefaultLimits are high enough for the largest directory allowed.
-var DefaultLimits = Limits{People: 2 * directory.MaxPeople, Memberships: 3_000_000, Rows: 1_000_000}
+// LimitsFor returns the limits for a process with so many bytes of memory. Each of the three stands for about a tenth of it.
+// The largest directory allowed always fits, and so do the windows of some thousand pages.
+func LimitsFor(memory int64) Limits {
+	return Limits{
+		People:      max(2*directory.MaxPeople, int(memory/4096)),
+		Memberships: max(3_000_000, int(memory/256)),
+		Rows:        max(1_000_000, memory/320),
+	}
+}
 
 // Config lists the dependencies of a Service.
 type Config struct {
@@ -69,13 +76,14 @@ type Service struct {
 	tally   groupcount.Tally
 	tenants map[presence.TenantID]*tenant
 	tick    int64
-	window  []groupcount.Member // scratch space for the members in a watch's window
+	viewers []*Viewer // those that have watches
 }
 
 // tenant holds the watched groups of one tenant.
 type tenant struct {
 	directory  *directory.Snapshot // the snapshot from which the groups' members were read
 	edition    int                 // counts how often the directory field has been replaced
+	revision   uint64              // counts the ticks at which the revision of some group had changed
 	nextReload int64               // the first tick at which the members may be read again
 	groups     map[string]*group
 }
@@ -86,8 +94,9 @@ type group struct {
 	id        string
 	tenant    *tenant
 	watches   map[*watch]struct{}
-	grownAt   int64 // the tick at which the group last began to wait for the states of new members
-	unwatched int64 // the tick at which a watch last ended
+	noted     uint64 // the revision at the last tick
+	grownAt   int64  // the tick at which the group last began to wait for the states of new members
+	unwatched int64  // the tick at which a watch last ended
 }
 
 // Start starts a Service. Call Close to stop it.
@@ -170,11 +179,13 @@ func (s *Service) onTick() {
 	s.poll()
 	for _, t := range s.tenants {
 		for _, g := range t.groups {
-			for w := range g.watches {
-				s.update(w)
+			if g.noted != g.Revision() {
+				g.noted = g.Revision()
+				t.revision++
 			}
 		}
 	}
+	s.updateAll(s.viewers)
 }
 
 // takeRequests makes the watches of the scheduled viewers match their requests.
@@ -183,45 +194,52 @@ func (s *Service) takeRequests() {
 	viewers := s.scheduled
 	s.scheduled = nil
 	s.mu.Unlock()
-	var started []*watch
+	var started []*Viewer
 	for v := range viewers {
 		requests := v.requests()
-		for name, w := range v.watches {
-			if requests[name] != w.request {
+		for _, w := range slices.Clone(v.watches) {
+			if requests[w.request.Name] == w.request {
+				delete(requests, w.request.Name)
+			} else {
 				s.end(w)
 			}
 		}
-		for name, r := range requests {
-			if v.watches[name] == nil {
-				started = append(started, s.begin(v, r))
-			}
+		for _, r := range requests {
+			s.begin(v, r)
+		}
+		if len(requests) > 0 {
+			started = append(started, v)
 		}
 	}
 	s.poll()
-	for _, w := range started {
-		if w.group != nil {
-			s.update(w)
-		}
-	}
+	s.updateAll(slices.DeleteFunc(started, func(v *Viewer) bool { return len(v.watches) == 0 }))
 }
 
-// begin starts a watch. If the group cannot be opened, begin sends the client the error and returns a watch whose group
-// is nil.
-func (s *Service) begin(v *Viewer, r *Request) *watch {
+// begin starts a watch. If the group cannot be opened, it sends the client the error.
+func (s *Service) begin(v *Viewer, r *Request) {
 	w := &watch{viewer: v, request: r}
 	g, err := s.open(v.id.Tenant, r.Group)
 	if err != nil {
 		w.fail(err)
-		return w
+		return
 	}
-	w.group, v.watches[r.Name], g.watches[w] = g, w, struct{}{}
-	return w
+	if len(v.watches) == 0 {
+		v.tenant, v.place, v.progress, s.viewers = g.tenant, len(s.viewers), progress{}, append(s.viewers, v)
+	}
+	w.group, g.watches[w] = g, struct{}{}
+	v.watches, v.unsettled = append(v.watches, w), true
 }
 
 func (s *Service) end(w *watch) {
-	delete(w.viewer.watches, w.request.Name)
+	v := w.viewer
 	delete(w.group.watches, w)
-	w.group.unwatched, w.group = s.tick, nil
+	w.group.unwatched = s.tick
+	if v.watches = slices.DeleteFunc(v.watches, func(x *watch) bool { return x == w }); len(v.watches) > 0 {
+		return
+	}
+	last := len(s.viewers) - 1
+	s.viewers[last].place, s.viewers[v.place] = v.place, s.viewers[last]
+	s.viewers, v.tenant = slices.Delete(s.viewers, last, last+1), nil
 }
 
 // open returns a group, and starts to count it if necessary.

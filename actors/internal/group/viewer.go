@@ -43,7 +43,8 @@ type Frame struct {
 	Members  [][]byte // the new and changed members, encoded by Conn.EncodeMember
 }
 
-// Conn is a client's connection. Only the Service's goroutine calls its methods, which must not block.
+// Conn is a client's connection. The Service makes one call at a time, which must not block. If the connection also has a
+// method Flush(), SendGroup may buffer its frames until that is called.
 type Conn interface {
 	// Ready reports whether the connection has room for a frame with MaxFrameBytes of members.
 	Ready() bool
@@ -64,12 +65,16 @@ type Viewer struct {
 	mu     sync.Mutex
 	wanted map[string]*Request // by name
 
-	watches map[string]*watch // by name; used only by the Service's goroutine
+	// These fields are used only by the Service.
+	watches []*watch
+	tenant  *tenant // of the watches
+	place   int     // the index in Service.viewers, while there are watches
+	progress
 }
 
 // NewViewer returns a Viewer without watches. Call Close when the connection has ended.
 func (s *Service) NewViewer(id presence.UserID, c Conn) *Viewer {
-	return &Viewer{service: s, id: id, conn: c, wanted: map[string]*Request{}, watches: map[string]*watch{}}
+	return &Viewer{service: s, id: id, conn: c, wanted: map[string]*Request{}}
 }
 
 var (

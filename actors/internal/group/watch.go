@@ -9,27 +9,20 @@ import (
 	"rollcall/presence"
 )
 
-const (
-	// PaceTicks is the minimum time between two frames that report changes of state.
-	PaceTicks = 10
-	// patienceTicks is how long frames wait for the states of a group's new members.
-	patienceTicks = 3
-	// MaxFrameBytes is the size of encoded members at which a frame is full. The rest follows at the next tick.
-	MaxFrameBytes = 96 << 10
-)
+// MaxFrameBytes is the size of encoded members at which a frame is full. The rest follows at the next tick.
+const MaxFrameBytes = 96 << 10
 
 // watch is a running group watch. It remembers what its client was last sent.
 type watch struct {
 	viewer  *Viewer
 	request *Request
-	group   *group // nil when the watch has ended
+	group   *group
 
 	started    bool // the first frame was sent
 	partial    bool // the last frame was full, so some members are still to be sent
 	seesNobody bool
 	summary    groupcount.Summary
 	rows       []row
-	sentAt     int64  // the tick of the last frame
 	revision   uint64 // the group's revision when the client's view was last checked for changes
 	edition    int    // the tenant's directory edition when the client's view was last checked
 }
@@ -47,49 +40,45 @@ var profileSeed = maphash.MakeSeed()
 func (w *watch) fail(err error) {
 	w.viewer.forget(func(r *Request) bool { return r == w.request })
 	w.viewer.conn.SendGroup(&Frame{Name: w.request.Name, Err: err})
+	w.viewer.flush()
 }
 
-// due reports whether the view may have changed and a frame may be sent now. Only changes of state are paced.
-func (w *watch) due(tick int64) bool {
+// prompt reports whether the view may have changed in a way that is not paced. Only changes of state are.
+func (w *watch) prompt() bool {
 	g := w.group
-	switch {
-	case g.Pending() > 0 && tick-g.grownAt < patienceTicks:
-		return false
-	case !w.started, w.partial, w.edition != g.tenant.edition, w.summary.Pending > 0 && g.Pending() == 0,
-		w.seesNobody != w.viewer.conn.SeesNobody():
-		return true
-	}
-	return w.revision != g.Revision() && tick-w.sentAt >= PaceTicks
+	return !w.started || w.partial || w.edition != g.tenant.edition || w.summary.Pending > 0 && g.Pending() == 0 ||
+		w.seesNobody != w.viewer.seesNobody
 }
 
-// update sends a frame if one is due and the viewer's view has changed.
-func (s *Service) update(w *watch) {
-	if !w.due(s.tick) || !w.viewer.conn.Ready() {
-		return
-	}
-	g := w.group
-	f := &Frame{Name: w.request.Name, Complete: !w.started, Offset: w.request.Window.Offset}
-	w.seesNobody = w.viewer.conn.SeesNobody()
-	f.Summary, s.window = s.tally.View(&g.Group, groupcount.Viewer{ID: w.viewer.id, SeesNobody: w.seesNobody}, &w.request.Window, s.window[:0])
-	rows := w.compare(s.window, f)
-	if !w.started || !slices.EqualFunc(rows, w.rows, func(a, b row) bool { return a.mri == b.mri }) {
-		f.Order = make([]string, len(rows))
-		for i := range rows {
-			f.Order[i] = rows[i].mri
+// refresh sends a frame if the viewer's view has changed. If only counts have, it does so only if counts is true.
+func (u *updater) refresh(w *watch, counts bool) (result outcome) {
+	g, v := w.group, w.viewer
+	f := Frame{Name: w.request.Name, Complete: !w.started, Offset: w.request.Window.Offset}
+	f.Summary, u.members = u.tally.View(&g.Group, groupcount.Viewer{ID: v.id, SeesNobody: v.seesNobody}, &w.request.Window, u.members[:0])
+	u.rows = w.compare(u.members, &f, u.rows[:0])
+	if !w.started || !slices.EqualFunc(u.rows, w.rows, func(a, b row) bool { return a.mri == b.mri }) {
+		f.Order = make([]string, len(u.rows))
+		for i := range u.rows {
+			f.Order[i] = u.rows[i].mri
 		}
 	}
-	if f.Order != nil || len(f.Members) > 0 || f.Summary != w.summary {
-		w.viewer.conn.SendGroup(f)
-		w.sentAt = s.tick
+	switch {
+	case f.Order != nil, len(f.Members) > 0, counts && f.Summary != w.summary:
+		v.conn.SendGroup(new(f))
+		result = sentFrame
+	case f.Summary != w.summary:
+		return heldCounts
 	}
-	w.started, w.summary, w.rows, w.revision, w.edition = true, f.Summary, rows, g.Revision(), g.tenant.edition
+	w.started, w.seesNobody, w.summary, w.revision, w.edition = true, v.seesNobody, f.Summary, g.Revision(), g.tenant.edition
+	w.rows = append(w.rows[:0], u.rows...)
+	return result
 }
 
-// compare adds the new and changed members of a window to f, and returns the rows that the client will have after f.
-// Once the frame is full, the returned rows stop before the next new member, and members that have changed keep their
+// compare adds the new and changed members of a window to f, and appends to rows what the client will have after f.
+// Once the frame is full, the rows stop before the next new member, and members that have changed keep their
 // old rows. A later frame sends the rest.
-func (w *watch) compare(window []groupcount.Member, f *Frame) []row {
-	t, rows, size := w.group.tenant, make([]row, 0, len(window)), 0
+func (w *watch) compare(window []groupcount.Member, f *Frame, rows []row) []row {
+	t, size := w.group.tenant, 0
 	w.partial = false
 	for i, m := range window {
 		r, known := w.find(m.User.MRI, i)

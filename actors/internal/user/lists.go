@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/interest"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/internal/base/order"
@@ -81,6 +82,10 @@ func (l *watchLists) onRequest(ctx actor.Context, msg any, sender *actor.PID) {
 	c := listChange{endpoint: allSubscriptions, change: msg, sender: sender}
 	if m, ok := msg.(*messages.Subscribe); ok {
 		l.devices.onAttached(m)
+		if m.WithoutList {
+			reply(ctx, sender, &messages.Subscribed{Session: l.devices.alive(m.Endpoint, l.record.env.Now())})
+			return
+		}
 		c = listChange{endpoint: m.Endpoint, req: m, sender: sender}
 	}
 	busy := l.changes.of(c.endpoint) >= 0
@@ -149,11 +154,15 @@ func (l *watchLists) changedList(s *listChange, stored presence.Element, old []p
 	case m.End && marker.Key != "" && m.Attached <= marker.Stamp.Version.Millis() && stored.Stamp.Compare(marker.Stamp) <= 0:
 		e.Stamp = marker.Stamp // the erasure covers a tombstone with this stamp, so the endpoint's name is not kept
 	case m.Replace || m.End || len(m.Add)+len(m.Remove) > 0:
+		// Even a list that has not changed is stored. Only its new stamp stops an older change that is still under way.
 		holdsWrite := func() bool { return slices.Equal(old, targets) && (!m.End || len(old) == 0) }
 		if e.Stamp, _, err = l.record.checkWrite(m.Write, write.Stored{Stamp: stored.Stamp, HoldsWrite: holdsWrite}); err != nil {
 			return e, err
 		}
 	case stored.Key == "" || (len(targets) == 0 || fresh) && !l.record.listsMaybeLost:
+		return e, nil
+	case m.Peek && !l.record.listsMaybeLost:
+		s.answer.Stale = true
 		return e, nil
 	default:
 		e.Stamp = order.Successor(stored.Stamp)
@@ -199,8 +208,7 @@ func (l *watchLists) next(endpoint string) {
 	}
 }
 
-// change applies a request to a sorted list. Once the list has reached the limit, the remaining additions are returned
-// as refused.
+// change decodes a request and applies it to a list.
 func change(old []presence.UserID, req *messages.Subscribe, limit int) (list, refused []presence.UserID, err error) {
 	add, err := messages.ToUsers(req.Add)
 	if err != nil {
@@ -210,29 +218,7 @@ func change(old []presence.UserID, req *messages.Subscribe, limit int) (list, re
 	if err != nil {
 		return nil, nil, err
 	}
-	if !req.Replace {
-		list = slices.Clone(old)
-	}
-	for _, t := range remove {
-		if i, ok := slices.BinarySearchFunc(list, t, presence.UserID.Compare); ok {
-			list = slices.Delete(list, i, i+1)
-		}
-	}
-	if len(list) == 0 && len(add) <= limit { // fast path for a login, which fills an empty list
-		slices.SortFunc(add, presence.UserID.Compare)
-		return slices.Compact(add), nil, nil
-	}
-	for _, t := range add {
-		i, ok := slices.BinarySearchFunc(list, t, presence.UserID.Compare)
-		if ok {
-			continue
-		}
-		if len(list) >= limit {
-			refused = append(refused, t)
-			continue
-		}
-		list = slices.Insert(list, i, t)
-	}
+	list, refused = interest.ListChange{Add: add, Remove: remove, Replace: req.Replace}.Apply(old, limit)
 	return list, refused, nil
 }
 

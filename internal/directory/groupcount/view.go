@@ -56,16 +56,23 @@ type Window struct {
 
 // classes returns the classes that pass the filters, as a bit set.
 func (w *Window) classes() (set uint64) {
-	for i := range len(Counts{}) {
-		if passes(w.Availability, presence.Availability(i/Locations)) && passes(w.Location, presence.LocationType(i%Locations)) {
-			set |= 1 << i
-		}
+	availabilities, locations := passing(w.Availability, Availabilities), passing(w.Location, Locations)
+	for a := range Availabilities {
+		set |= (availabilities >> a & 1) * locations << (a * Locations)
 	}
 	return set
 }
 
-func passes[T comparable](filter []T, value T) bool {
-	return len(filter) == 0 || slices.Contains(filter, value)
+// passing returns which of count values pass a filter, as a bit set.
+func passing[T ~uint8](filter []T, count int) (set uint64) {
+	all := uint64(1)<<count - 1
+	if len(filter) == 0 {
+		return all
+	}
+	for _, value := range filter {
+		set |= 1 << value
+	}
+	return set & all
 }
 
 // Summary is the part of a view that describes the whole group.

@@ -313,3 +313,10 @@ func TestPlanDependsOnlyOnItsSeed(t *testing.T) {
 		t.Errorf("a plan does not come back from JSON: %v", err)
 	}
 }
+
+func init() {
+	for _, name := range []string{"unstoredList", "rollcall.v1.Hello.unstored_list"} {
+		unsent[name] = "the calls check that lists are stored, and the TypeScript SDK's tests use this"
+	}
+	unsent["rollcall.v1.Ping.seq"] = "it is an acknowledgement, which the Go SDK sends in every test"
+}

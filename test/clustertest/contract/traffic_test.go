@@ -124,7 +124,7 @@ func schedules(c *client) {
 }
 
 func frames(c *client) {
-	s, welcome := c.connect(c.token("bob"), "tab", `,"device":"Web","lazyAcks":true`)
+	s, welcome := c.connect(c.token("bob"), "tab", `,"device":"Web","lazyAcks":true,"unstoredList":true`)
 	s.do(`{"type":"watch","id":1,"sentAt":` + c.now() + `,"add":["` + alice + `"],"remove":[],"replace":true}`)
 	seq := number(s.next("batch")["seq"])
 	s.send(`{"type":"ack","seq":` + seq + `}`)
@@ -132,7 +132,7 @@ func frames(c *client) {
 	c.call(200, "bob", "POST /v1/publish", `{"source":"client","endpoint":"tab","device":"Web","availability":"Busy","idleMs":5}`)
 	s.do(`{"type":"activity","id":3,"active":false,"asleep":true}`)
 	s.do(`{"type":"token","id":4,"token":"` + c.token("bob") + `"}`)
-	s.send(`{"type":"ping"}`)
+	s.send(`{"type":"ping","seq":` + seq + `}`)
 	s.next("pong")
 	s, _ = c.connect(c.token("bob"), "tab", fmt.Sprintf(`,"session":%q,"ack":%s`, welcome["session"], seq))
 	s.do(`{"type":"unwatch","id":5,"sentAt":` + c.now() + `,"users":["` + alice + `"]}`)
@@ -166,6 +166,7 @@ func eventStreams(c *client) {
 
 	ticket := c.call(200, "bob", "POST /v1/ticket", "")["ticket"].(string)
 	c.events("", "/v1/events?ticket="+ticket+"&watch="+alice)("done")
+	c.events("bob", "/v1/events?group=*&offset=0&size=5&availabilities=Offline&availabilities=Available&locations=Unspecified")("group")
 }
 
 func tenantRoutes(c *client) {

@@ -98,9 +98,14 @@ paths:
       summary: Open a stream of server-sent events.
       security: [{accessToken: []}, {ticket: []}]
       parameters:
-        - {name: endpoint, in: query, description: Required unless watch is given., schema: {$ref: "#/components/schemas/EndpointId"}}
+        - {name: endpoint, in: query, description: Required unless watch or group is given., schema: {$ref: "#/components/schemas/EndpointId"}}
         - {name: device, in: query, schema: {$ref: "#/components/schemas/ClientDevice"}}
         - {name: watch, in: query, description: Replaces the endpoint's list. Batches then need no acknowledgement., schema: *users}
+        - {name: group, in: query, description: "The ids of groups to watch, or * for everybody. Each is the name of its watch.", schema: &names {type: array, items: {type: string}}}
+        - {name: offset, in: query, description: "For each group, as in the frame watchGroup.", schema: {type: integer, minimum: 0}}
+        - {name: size, in: query, description: "For each group, as in the frame watchGroup.", schema: {type: integer, minimum: 0, maximum: 200}}
+        - {name: availabilities, in: query, description: "For each group, as in the frame watchGroup.", schema: *names}
+        - {name: locations, in: query, description: "For each group, as in the frame watchGroup.", schema: *names}
         - *client
         - {name: Last-Event-ID, in: header, description: "The id of the last event, to resume.", schema: {type: string}}
       responses:
@@ -112,6 +117,7 @@ paths:
               x-events:
                 welcome: {$ref: "#/components/schemas/WelcomeEvent"}
                 batch: {$ref: "#/components/schemas/BatchEvent"}
+                group: {$ref: "#/components/schemas/GroupEvent"}
                 done: {$ref: "#/components/schemas/DoneEvent"}
                 notice: {$ref: "#/components/schemas/NoticeEvent"}
                 error: {$ref: "#/components/schemas/Refusal"}

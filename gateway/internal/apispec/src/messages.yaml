@@ -270,6 +270,7 @@ components:
         session: {type: string, description: "The session of the last welcome, to resume."}
         ack: {<<: *long, minimum: 0, description: The seq of the last batch of that session.}
         lazyAcks: {type: boolean, description: Ask for lazy acknowledgements.}
+        unstoredList: {type: boolean, description: "Begin a new session with an empty watch list, and do not store the list."}
     PublishFrame:
       type: object
       required: [type, source]
@@ -320,7 +321,12 @@ components:
       description: A fresh token of the same user or application. An invalid or foreign one gets an error, and the old token stays in use.
       required: [type, token]
       properties: {type: {type: string, enum: [token]}, id: *id, token: {type: string}}
-    PingFrame: {type: object, required: [type], properties: {type: {type: string, enum: [ping]}}}
+    PingFrame:
+      type: object
+      required: [type]
+      properties:
+        type: {type: string, enum: [ping]}
+        seq: {<<: *long, minimum: 0, description: "Acknowledges as an ack frame does, if the welcome has pingAfterMs."}
     ByeFrame:
       type: object
       description: Ends the device's session, and forgets its list.
@@ -348,6 +354,21 @@ components:
       properties: &batch
         seq: {<<: *long, minimum: 1, description: The number to acknowledge. A batch that is sent again keeps it.}
         items: {<<: *items, maxItems: 100}
+    GroupEvent:
+      type: object
+      description: A watched group as the viewer may see it.
+      required: [watch]
+      properties: &groupView
+        watch: *watchName
+        complete: {type: boolean, description: "The frame is the first after a watchGroup, and depends on no earlier frame."}
+        total: {type: integer, description: The number of members.}
+        counts: {type: object, additionalProperties: {type: integer}, description: All members by availability.}
+        locations: {type: object, additionalProperties: {type: integer}, description: All members by type of work location.}
+        matching: {type: integer, description: The number of members that pass the filters.}
+        offset: *windowOffset
+        pending: {type: integer, description: The number of members whose state is not known yet. They count as PresenceUnknown.}
+        order: {<<: *strings, description: The users in the window. Missing if they are the same as before.}
+        members: {type: array, items: {$ref: "#/components/schemas/GroupMember"}, description: The members that are new in the window or have changed.}
     DoneEvent:
       type: object
       description: The list of the parameter watch is stored.
@@ -390,28 +411,19 @@ components:
       type: object
       required: [type, endpoint, session, url, resumed, watching, user, pingMs, maxMessage, time]
       properties: {type: {type: string, enum: [welcome]}, <<: *welcome, ignored: *ignored,
-        watchRate: {type: integer, description: The number of watch frames a second that do not count against the rate of frames.}}
+        watchRate: {type: integer, description: The number of watch frames a second that do not count against the rate of frames.},
+        unstoredList: {type: boolean, description: The session's watch list began empty and is not stored.},
+        pingAfterMs: {<<: *long, description: The silence after which the client should ping.},
+        idlePingAfterMs: {<<: *long, description: "The same for a client that nobody is looking at, such as a hidden tab or a phone."}}
     BatchFrame:
       type: object
       required: [type, seq, items]
       properties: {type: {type: string, enum: [batch]}, <<: *batch}
     GroupFrame:
       type: object
-      description: A watched group as the viewer may see it. With error the watch has ended, and the fields after it are missing.
+      description: A watched group as the viewer may see it. With error the watch has ended, and the other fields but watch are missing.
       required: [type, watch]
-      properties:
-        type: {type: string, enum: [group]}
-        watch: *watchName
-        error: {type: object, required: [code, message], properties: *refusal}
-        complete: {type: boolean, description: "The frame is the first after a watchGroup, and depends on no earlier frame."}
-        total: {type: integer, description: The number of members.}
-        counts: {type: object, additionalProperties: {type: integer}, description: All members by availability.}
-        locations: {type: object, additionalProperties: {type: integer}, description: All members by type of work location.}
-        matching: {type: integer, description: The number of members that pass the filters.}
-        offset: *windowOffset
-        pending: {type: integer, description: The number of members whose state is not known yet. They count as PresenceUnknown.}
-        order: {<<: *strings, description: The users in the window. Missing if they are the same as before.}
-        members: {type: array, items: {$ref: "#/components/schemas/GroupMember"}, description: The members that are new in the window or have changed.}
+      properties: {type: {type: string, enum: [group]}, error: {type: object, required: [code, message], properties: *refusal}, <<: *groupView}
     GroupMember:
       type: object
       required: [person, presence]

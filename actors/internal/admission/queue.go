@@ -1,0 +1,65 @@
+package admission
+
+import (
+	"sync"
+	"time"
+
+	"rollcall/actors/internal/env"
+	"rollcall/messages"
+	"rollcall/wheel"
+)
+
+// announceEvery is the interval at which the owners hear that logins are queued. They remember it for much longer.
+const announceEvery = 500 * time.Millisecond
+
+// loginQueue tells all owners that this gateway keeps logins waiting, so that they do not show those devices as offline.
+type loginQueue struct {
+	env   *env.Env
+	note  func() // tells this node's owner
+	timer wheel.Timer
+
+	mu    sync.Mutex
+	armed bool      // the timer is set
+	fresh bool      // a login was kept waiting since the last announcement
+	until time.Time // when the last login is expected
+}
+
+// ExpectLogin records that a client was kept waiting, and is expected after the given time.
+func (c *Control) ExpectLogin(after time.Duration) {
+	q, now := &c.queue, c.env.Now()
+	q.note()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.armed {
+		q.env.Wheel.Schedule(&q.timer, now)
+	}
+	q.armed, q.fresh = true, true
+	if at := now.Add(after); at.After(q.until) {
+		q.until = at
+	}
+}
+
+// due reports whether to announce now, and if so sets the timer again.
+func (q *loginQueue) due(now time.Time) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.armed, q.fresh = q.fresh || now.Before(q.until), false; q.armed {
+		q.env.Wheel.Schedule(&q.timer, now.Add(announceEvery))
+	}
+	return q.armed
+}
+
+// Fire implements wheel.Target.
+func (q *loginQueue) Fire(_ *wheel.Timer, now time.Time) {
+	if !q.due(now) {
+		return
+	}
+	q.note()
+	n := q.env.Node
+	members := n.Table().Members
+	for i := range members {
+		if takesBarriers(n, &members[i]) {
+			n.AskNode(members[i].ID, &messages.Barrier{LoginsWait: true}, barrierTimeout, func(any, error) {})
+		}
+	}
+}

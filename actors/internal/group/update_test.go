@@ -1,0 +1,78 @@
+package group_test
+
+import (
+	"testing"
+	"time"
+
+	"rollcall/actors"
+	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/group"
+	"rollcall/internal/directory/groupcount"
+)
+
+func TestCountsOfACrowdWaitUnlessARowChanges(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		users := crowdOf(group.CrowdSize)
+		newStaff(t, users, w)
+		b := w.Board(Bob).Show(group.Everybody, groupcount.Window{Size: 1})
+		Wait(10 * time.Second)
+		_, before := b.Frames()
+		for _, u := range users[1:61] {
+			w.MustPublish(u, w.Busy())
+			Wait(100 * time.Millisecond)
+		}
+		if _, times := b.Frames(); len(times)-len(before) != 2 {
+			t.Errorf("%d frames with counts alone in six seconds, want 2", len(times)-len(before))
+		}
+		w.MustPublish(users[0], w.Away())
+		Wait(groupPace)
+		b.Shows("60 Busy, 1 Away, 939 Offline", "p000000=Away")
+		w.MustPublish(users[61], w.Busy())
+		Wait(group.CountsPaceTicks*group.Tick + groupPace)
+		b.Shows("61 Busy, 1 Away, 938 Offline", "p000000=Away")
+	})
+}
+
+// writes is a connection that records how many frames each of its writes had.
+type writes struct {
+	actors.GroupConn
+	buffered int
+	sizes    chan int
+}
+
+func (c *writes) SendGroup(*actors.GroupFrame) { c.buffered++ }
+
+func (c *writes) Flush() {
+	c.sizes <- c.buffered
+	c.buffered = 0
+}
+
+func TestEachOfManyViewersGetsOneWriteForAChange(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		users := crowdOf(1100) // more than one goroutine's share
+		id := newStaff(t, users[:5], w).team("sales", users[0])
+		sizes := make(chan int, 4*len(users))
+		for _, u := range users {
+			v := w.NewGroupViewer(u, &writes{GroupConn: w.Board(u), sizes: sizes})
+			for _, name := range []string{id, group.Everybody} {
+				if err := v.Watch(actors.GroupRequest{Name: name, Group: name}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		Wait(10 * time.Second)
+		for len(sizes) > 0 {
+			<-sizes
+		}
+		w.MustPublish(users[0], w.Busy())
+		Wait(groupPace)
+		if len(sizes) != len(users) {
+			t.Fatalf("%d writes to %d viewers", len(sizes), len(users))
+		}
+		for range users {
+			if frames := <-sizes; frames != 2 {
+				t.Fatalf("a write had %d frames, want one for each watch", frames)
+			}
+		}
+	})
+}

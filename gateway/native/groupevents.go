@@ -1,0 +1,78 @@
+package native
+
+import (
+	"cmp"
+	"net/url"
+	"strconv"
+
+	"rollcall/actors"
+	"rollcall/gateway/auth"
+	"rollcall/gateway/front"
+	"rollcall/gateway/usage"
+	"rollcall/internal/base/parse"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// groupRequests reads the watches of groups from an event stream's query. Each is named by its group, and all have the
+// same window.
+func groupRequests(id *auth.Identity, q url.Values) (all []actors.GroupRequest, err error) {
+	groups := parse.List(q["group"]...)
+	if len(groups) == 0 {
+		for _, name := range []string{"group", "offset", "size", "availabilities", "locations"} {
+			if q.Has(name) {
+				return nil, messages.ErrBadRequest.With(`group: name a group by its id, or everybody by "*"`)
+			}
+		}
+		return nil, nil
+	}
+	if err := front.MayReadDirectory(id); err != nil {
+		return nil, err
+	}
+	f := groupFields{Availabilities: parse.List(q["availabilities"]...), Locations: parse.List(q["locations"]...)}
+	for name, into := range map[string]*int{"offset": &f.Offset, "size": &f.Size} {
+		if *into, err = strconv.Atoi(cmp.Or(q.Get(name), "0")); err != nil {
+			return nil, messages.ErrBadRequest.With(name + ": must be a whole number")
+		}
+	}
+	all = make([]actors.GroupRequest, len(groups))
+	for i, group := range groups {
+		f.Watch, f.Group = group, group
+		if all[i], err = f.request(); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// watchGroups starts the watches of the stream's request. Call stop when the stream has ended, even after an error.
+func (e *events) watchGroups() (stop func(), err error) {
+	viewer := e.api.front.Actors.NewGroupViewer(front.Viewer(e.id), e)
+	for _, r := range e.groups {
+		if err := viewer.Watch(r); err != nil {
+			return viewer.Close, err
+		}
+	}
+	return viewer.Close, nil
+}
+
+// Ready implements actors.GroupConn.
+func (e *events) Ready() bool { return e.out.Buffered() <= maxGroupBacklog }
+
+// EncodeMember implements actors.GroupConn.
+func (e *events) EncodeMember(p *messages.PersonJSON, state *presence.State) []byte {
+	return jsonCodec{}.member(p, state)
+}
+
+// SendGroup implements actors.GroupConn. A client cannot repeat a watch that has ended, so that ends the stream.
+func (e *events) SendGroup(f *actors.GroupFrame) {
+	if f.Err != nil {
+		e.fail(f.Err)
+		return
+	}
+	e.meter.Add(usage.Deliveries, max(len(f.Members), 1))
+	_ = built(func(b []byte) []byte { return append(appendGroup(append(b, '{'), f), '}') }, func(data []byte) error {
+		e.event("group", "", data)
+		return nil
+	})
+}

@@ -1,0 +1,27 @@
+// Package machine reports the resources from which a node derives its default limits.
+package machine
+
+import (
+	"runtime/debug"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// assumedMemory is used on a system that does not report its memory.
+const assumedMemory = 2 << 30
+
+// Memory returns the bytes that the process may use: Go's memory limit or the machine's memory, whichever is less.
+func Memory() int64 {
+	total, err := memlimit.FromSystem()
+	if err != nil {
+		total = assumedMemory
+	}
+	return min(debug.SetMemoryLimit(-1), int64(total))
+}
+
+// LeastSockets is the default limit of sockets on a small machine. There the limit of memory decides.
+const LeastSockets = 15_000
+
+// Sockets returns the default limit of sockets for a process with so many bytes of memory. An open page with TLS takes
+// about half of what is allowed for.
+func Sockets(memory int64) int { return max(LeastSockets, int(memory/(64<<10))) }

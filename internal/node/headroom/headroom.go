@@ -1,0 +1,82 @@
+// Package headroom adapts the garbage collector's headroom to the rate of allocation. By default Go lets the heap grow to
+// twice its live size, although a node with many quiet connections makes little garbage. The package changes a setting
+// of the whole process, so only a program's main path may run it.
+package headroom
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"slices"
+	"time"
+)
+
+const (
+	// The bounds of the headroom, in percent of the live heap. The upper one is Go's default.
+	least = 25
+	most  = 100
+	// busyRate is the rate of allocation, in bytes a second for each CPU, from which the headroom is greatest. A CPU marks
+	// about 1 GiB a second, so below this rate the collector takes about 1.5 % of the CPUs.
+	busyRate = 15 << 20
+	// The rate is sampled at an interval, and the highest of the recent samples counts. So the headroom grows at once, and
+	// shrinks only after a calm period.
+	interval = time.Second
+	samples  = 8
+)
+
+// rule derives the headroom from the rates of allocation.
+type rule struct {
+	recent [samples]float64
+	count  int
+	peak   int // the greatest headroom since memory was last released
+}
+
+// next takes a rate in bytes a second for each CPU. It returns the headroom, and whether that has shrunk so much that
+// memory should be returned to the system.
+func (r *rule) next(rate float64) (percent int, release bool) {
+	r.recent[r.count%samples] = rate
+	r.count++
+	percent = max(int(min(slices.Max(r.recent[:])/busyRate, 1)*most), least)
+	if r.peak = max(r.peak, percent); r.peak >= 2*percent {
+		r.peak, release = percent, true
+	}
+	return percent, release
+}
+
+// Run adapts the headroom until ctx is done, and then restores it. It returns at once if the variable GOGC is set.
+func Run(ctx context.Context) {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(most))
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	var r rule
+	inForce, before, at := most, allocated(), time.Now()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		total, now := allocated(), time.Now()
+		percent, release := r.next(float64(total-before) / now.Sub(at).Seconds() / float64(runtime.GOMAXPROCS(0)))
+		before, at = total, now
+		if percent != inForce { // the call stops the world
+			debug.SetGCPercent(percent)
+			inForce = percent
+		}
+		if release {
+			debug.FreeOSMemory()
+		}
+	}
+}
+
+// allocated returns the bytes that the process has allocated since its start.
+func allocated() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
