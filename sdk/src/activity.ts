@@ -30,10 +30,11 @@ export function followInput(used: () => void, target: Document = document): () =
 }
 
 /** Listens to the page's lifecycle and network events. A hidden page keeps running, so it does not count as asleep. */
-export function followLife(on: { sleep(): void; wake(): void; check(): void; offline(): void; hide(): void; show(): void }): () => void {
+export function followLife(on: Record<'sleep' | 'wake' | 'check' | 'visibility' | 'offline' | 'hide' | 'show', () => void>): () => void {
   const ends = [
     listen(document, 'freeze', () => on.sleep()),
     listen(document, 'resume', () => on.wake()),
+    listen(document, 'visibilitychange', () => on.visibility()),
     listen(document, 'visibilitychange', () => document.visibilityState === 'visible' && on.check()),
     listen(window, 'pagehide', () => on.hide()),
     listen(window, 'pageshow', (event) => (event as PageTransitionEvent).persisted && on.show()),

@@ -99,6 +99,7 @@ export class Client {
         sleep: () => this.sleep(),
         wake: () => this.wake(),
         check: () => this.retry(),
+        visibility: () => this.#tellHidden(),
         offline: () => this.#tabs?.send({ do: 'offline' }),
         hide: () => this.#leave(),
         show: () => void this.#join(),
@@ -327,6 +328,10 @@ export class Client {
     if (unknown.length && this.#state.status !== 'ended') notify(this.#o.onUnknown, unknown);
   }
 
+  #tellHidden(): void {
+    if (inPage) this.#tabs?.send({ do: 'hidden', hidden: document.visibilityState === 'hidden' });
+  }
+
   #want(add: string[], remove: string[] = []): void {
     if (add.length || remove.length) this.#tabs?.send({ do: 'want', add, remove });
   }
@@ -336,6 +341,7 @@ export class Client {
       case 'start': // a new hub has started and needs this tab's whole state
         this.#markStale();
         this.#tabs?.send({ do: 'want', add: this.#ids.all, remove: [] });
+        this.#tellHidden();
         this.#asked.forEach(({ source }, id) => this.#say(id, source));
         this.#emit('group', undefined);
         break;

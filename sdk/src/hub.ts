@@ -4,6 +4,7 @@
 import type { Clock } from './clock.js';
 import { withStale, type WatchedPresence } from './stale.js';
 import { errorOf, PresenceError } from './errors.js';
+import { GroupShare } from './groupshare.js';
 import type { Device, DeviceKind, Done, Failure, GroupFrame, GroupRequest, Presence, Source } from './protocol.js';
 import { Servers } from './servers.js';
 import type { State } from './state.js';
@@ -20,6 +21,7 @@ export type Command = { tab: string } & (
   | { do: 'group'; id: number; source: GroupRequest }
   | { do: 'used' }
   | { do: 'awake'; awake: boolean }
+  | { do: 'hidden'; hidden: boolean }
   | { do: 'check' | 'offline' | 'ping' }
   | { do: 'signOut'; id: number }
 );
@@ -56,6 +58,7 @@ export interface HubOptions {
 interface Tab {
   users: Set<string>;
   awake: boolean;
+  hidden?: boolean;
 }
 
 export class Hub {
@@ -65,7 +68,7 @@ export class Hub {
   #tabs = new Map<string, Tab>();
   #streams: { stream: Stream; room: number }[] = [];
   #latest = new Map<string, WatchedPresence>();
-  #groups = new Map<string, string>(); // the tab of each group watch
+  #groups = new GroupShare();
   #timer?: ReturnType<typeof setTimeout>;
 
   constructor(options: HubOptions, memory: Memory, tell: (news: News) => void) {
@@ -90,7 +93,7 @@ export class Hub {
 
   take(command: Command): void {
     const { tab } = command;
-    const of = this.#tabs.get(tab) ?? { users: new Set(), awake: true };
+    const of: Tab = this.#tabs.get(tab) ?? { users: new Set(), awake: true };
     this.#tabs.set(tab, of);
     switch (command.do) {
       case 'want':
@@ -111,6 +114,10 @@ export class Hub {
         of.awake = command.awake;
         this.#first.sleep(!this.othersAwake(''));
         break;
+      case 'hidden':
+        of.hidden = command.hidden;
+        this.#streams.forEach(({ stream }) => stream.planCheck());
+        break;
       case 'check':
         this.#streams.forEach(({ stream }) => stream.check());
         break;
@@ -127,7 +134,7 @@ export class Hub {
     const users = this.#tabs.get(tab)?.users ?? [];
     this.#tabs.delete(tab);
     this.#drop(users);
-    this.#groups.forEach((of, watch) => of === tab && this.#group(tab, { type: 'unwatchGroup', watch }).catch(() => {}));
+    this.#groups.of(tab).forEach((watch) => this.#group(tab, { type: 'unwatchGroup', watch }).catch(() => {}));
   }
 
   /** Closes the connections and stops messaging the tabs. The device stays present for the tenant's grace period. */
@@ -145,10 +152,9 @@ export class Hub {
     return done;
   }
 
-  #group(tab: string, request: GroupRequest): Promise<Done> {
-    if (request.type === 'watchGroup') this.#groups.set(request.watch, tab);
-    else this.#groups.delete(request.watch);
-    return this.#first.request(request);
+  async #group(tab: string, request: GroupRequest): Promise<Done | undefined> {
+    const answers = await Promise.all(this.#groups.take(tab, request).map((frame) => this.#first.request(frame)));
+    return answers.at(-1);
   }
 
   #remember(): void {
@@ -216,6 +222,7 @@ export class Hub {
       another: another && (() => name(another())),
       servers: new Servers(this.#o.servers, this.#o.stay),
       idle: () => Math.max(0, Date.now() - this.#memory.usedAt),
+      unseen: () => options.device === 'Mobile' || [...this.#tabs.values()].every(({ hidden }) => hidden),
       on: {
         state: (state) => {
           if (state.status !== 'connected') this.#markStale();
@@ -223,7 +230,7 @@ export class Hub {
           if (!i) this.#tell({ tell: 'state', state });
         },
         items: (items) => this.#arrived(items),
-        group: (frame) => this.#tell({ tell: 'group', tab: this.#groups.get(frame.watch), frame }),
+        group: (shared) => this.#groups.spread(shared, (tab, frame) => this.#tell({ tell: 'group', tab, frame })),
         listed: () => this.#forget(),
         refused: (users, err) => this.#refused(place, users, err),
         error: (err) => this.#error(err.toJSON()),

@@ -166,7 +166,7 @@ export interface GroupFrame {
 // Frames sent by a client. `sentAt` is the cluster's time at which a write was sent, in Unix microseconds.
 
 export type ClientFrame =
-  | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean }
+  | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean; unstoredList?: boolean }
   | ({ type: 'publish'; id?: number; sentAt?: number } & Source)
   | { type: 'watch'; id?: number; sentAt?: number; add?: string[]; remove?: string[]; replace?: boolean }
   | { type: 'unwatch'; id?: number; sentAt?: number; users: string[] }
@@ -174,7 +174,7 @@ export type ClientFrame =
   | { type: 'ack'; seq: number }
   | { type: 'activity'; id?: number; active: boolean; asleep?: boolean }
   | { type: 'token'; id?: number; token: string }
-  | { type: 'ping' }
+  | { type: 'ping'; seq?: number }
   | { type: 'bye'; id?: number; sentAt?: number };
 
 // Frames sent by a node. `time` is the cluster's time in Unix microseconds; older nodes omit it.
@@ -193,6 +193,9 @@ export interface Welcome {
   /** Watch frames per second that are exempt from the frame rate limit. Older nodes have no such exemption. */
   watchRate?: number;
   lazyAcks?: boolean;
+  unstoredList?: boolean;
+  pingAfterMs?: number;
+  idlePingAfterMs?: number;
   time?: number;
 }
 

@@ -4,6 +4,7 @@
 // Otherwise it waits until `latest` ms after the previous one, which is before the node's first re-send.
 const PROMPT = { batches: 2, size: Infinity, latest: 750 };
 const LAZY = { batches: 16, size: 4096, latest: 5000 };
+const IN_PINGS = 25_000; // ms for which an acknowledgement waits for a ping to carry it; the node re-sends after 30 s
 const ACK_SOONEST = 60; // minimum ms between acknowledgements; the node accepts 20 a second
 
 export class Receiver {
@@ -11,10 +12,13 @@ export class Receiver {
   #owed = 0;
   #size = 0;
   #acknowledged = -Infinity;
+  #owedSince?: number;
   /** All batches up to this sequence number have arrived. */
   seq = 0;
   /** The node has agreed to lazy acknowledgements. */
   lazy = false;
+  /** The node takes acknowledgements in pings. */
+  inPings = false;
 
   /** Records a batch and reports whether it is new. A duplicate makes an acknowledgement due. */
   batch(seq: number, size: number): boolean {
@@ -35,12 +39,14 @@ export class Receiver {
   due(now: number): number | undefined {
     if (!this.#owed || !this.seq) return undefined;
     const { batches, size, latest } = this.lazy ? LAZY : PROMPT;
-    const after = this.#owed >= batches || this.#size >= size ? ACK_SOONEST : latest;
-    return Math.max(0, this.#acknowledged + after - now);
+    this.#owedSince ??= now;
+    const unhurried = this.inPings ? this.#owedSince + IN_PINGS : this.#acknowledged + latest;
+    return Math.max(0, (this.#owed >= batches || this.#size >= size ? this.#acknowledged + ACK_SOONEST : unhurried) - now);
   }
 
   ack(now: number): number {
     this.#owed = this.#size = 0;
+    this.#owedSince = undefined;
     this.#acknowledged = now;
     return this.seq;
   }
@@ -49,6 +55,7 @@ export class Receiver {
   restart(): void {
     this.seq = 0;
     this.#owed = this.#size = 0;
+    this.#owedSince = undefined;
     this.#ahead.clear();
   }
 }

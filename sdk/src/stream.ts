@@ -41,6 +41,8 @@ export interface StreamOptions {
   WebSocket: typeof WebSocket;
   /** Returns the ms since the user last used this device. */
   idle: () => number;
+  /** Reports whether nobody is looking at this client, so that it may take longer to notice a hung node. */
+  unseen: () => boolean;
   on: {
     state(state: State): void;
     items(items: Presence[]): void;
@@ -116,6 +118,11 @@ export class Stream {
     this.#pump();
   }
 
+  /** Sets the timer for the next ping. Call it when the result of the option `unseen` may have changed. */
+  planCheck(): void {
+    if (this.#liveness.heard) this.#timers.after('ping', this.#liveness.due(this.#o.unseen()) - Date.now(), () => this.#checkLife());
+  }
+
   /** Reconnects or checks the connection now, for example after the network has returned or the machine has slept. */
   check(): void {
     if (this.state.status === 'waiting') void this.#open();
@@ -180,14 +187,18 @@ export class Stream {
   #hello(token: string): void {
     const { endpoint, device } = this.#o;
     const resume = this.#session ? { session: this.#session, ack: this.#receiver.seq } : {};
-    this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, ...resume });
+    this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, unstoredList: true, ...resume });
   }
 
-  #welcome({ session, resumed, lazyAcks = false, watchRate, user, userName, endpoint, url }: Welcome): void {
+  #welcome(welcome: Welcome): void {
+    const { session, resumed, lazyAcks = false, pingAfterMs, watchRate, user, userName, endpoint, url } = welcome;
     const now = Date.now();
     this.#openedAt = now;
     this.#session = session;
     this.#receiver.lazy = lazyAcks;
+    this.#receiver.inPings = lazyAcks && !!pingAfterMs;
+    this.#liveness.announced = welcome;
+    this.planCheck();
     this.#requests.connected(watchRate);
     if (!resumed) {
       this.#receiver.restart();
@@ -206,7 +217,7 @@ export class Stream {
     const frame = JSON.parse(text) as ServerFrame;
     this.#liveness.hear(REPLIES.includes(frame.type));
     this.#timers.clear('answer');
-    this.#planCheck();
+    this.planCheck();
     const timed = 'time' in frame && this.#o.clock.observe(frame.time);
     switch (frame.type) { // unknown types come from a newer node and may be ignored
       case 'welcome':
@@ -309,16 +320,13 @@ export class Stream {
     const now = Date.now();
     const life = this.#liveness;
     if (now - life.heard > GONE) return this.#drop(0);
-    if (now >= life.due) {
+    if (now >= life.due(this.#o.unseen())) {
       if (life.pinged !== undefined) return this.#drop();
       life.pinged = now;
-      this.#send({ type: 'ping' });
+      const acknowledges = this.#receiver.inPings && this.#receiver.due(now) !== undefined;
+      this.#send({ type: 'ping', seq: acknowledges ? this.#receiver.ack(now) : undefined });
     }
-    this.#planCheck();
-  }
-
-  #planCheck(): void {
-    this.#timers.after('ping', this.#liveness.due - Date.now(), () => this.#checkLife());
+    this.planCheck();
   }
 
   #expect(): void {

@@ -22,7 +22,7 @@ test('begins with hello, the list and the device', async () => {
   await settle();
   assert.equal(script.socket.url.searchParams.get('client'), `rollcall-js/${JSON.parse(readFileSync(new URL('../package.json', import.meta.url))).version}`);
   const [hello, list, device, watch] = script.frames;
-  assert.deepEqual({ ...hello, token: '' }, { type: 'hello', token: '', endpoint: 'tab-1', device: 'Desktop', lazyAcks: true, socket: 0 });
+  assert.deepEqual({ ...hello, token: '' }, { type: 'hello', token: '', endpoint: 'tab-1', device: 'Desktop', lazyAcks: true, unstoredList: true, socket: 0 });
   assert.deepEqual([list.type, list.replace, list.add], ['watch', true, []]);
   assert.deepEqual([device.source, device.availability, device.idleMs], ['client', 'Available', 0]);
   assert.deepEqual([watch.add, watch.remove], [[ids.bob], []]);
@@ -59,6 +59,19 @@ test('where the node agrees, acknowledges after five seconds, sixteen batches or
     for (let i = 0; i < batches; i++) script.socket.say({ type: 'batch', seq: ++seq, items: [], filler: 'x'.repeat(size) });
     await pass(wait);
     assert.equal(script.of('ack').at(-1).seq, acknowledged);
+  }
+});
+
+test('acknowledges in its pings if the node announces their interval, which is long for a phone', async () => {
+  for (const [device, interval] of [['Desktop', 7000], ['Mobile', 15_000]]) {
+    const { client, script } = await scripted({ device });
+    script.socket.say({ type: 'welcome', session: 's1', resumed: true, user: 'me', lazyAcks: true, pingAfterMs: 7000, idlePingAfterMs: 15_000 });
+    script.socket.say({ type: 'batch', seq: 1, items: [] });
+    await pass(interval - 100);
+    assert.deepEqual([...script.of('ack'), ...script.of('ping')], []);
+    await pass(200);
+    assert.deepEqual([script.of('ack'), script.of('ping').map(({ seq }) => seq)], [[], [1]]);
+    client.close();
   }
 });
 

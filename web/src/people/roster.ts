@@ -51,6 +51,28 @@ export interface Roster {
   error?: Error;
 }
 
+const RELEASE_AFTER = 5_000; // ms for which a hidden tab keeps its watches, since people often come back at once
+
+/** Reports whether the tab has been hidden for a while, or has never been shown. */
+function useHidden(): boolean {
+  const [hidden, setHidden] = useState(document.hidden);
+  useEffect(() => {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const follow = () => {
+      clearTimeout(timer);
+      if (document.hidden) timer = setTimeout(() => setHidden(true), RELEASE_AFTER);
+      else setHidden(false);
+    };
+    follow();
+    document.addEventListener('visibilitychange', follow);
+    return () => {
+      clearTimeout(timer);
+      document.removeEventListener('visibilitychange', follow);
+    };
+  }, []);
+  return hidden;
+}
+
 const RETRY_AFTER = 10_000; // ms until a watch that the node has ended is tried again; its group or directory may be back
 
 /** `among` selects the members by availability while the filter has no state. */
@@ -63,15 +85,16 @@ export function useGroupRoster(group: string | undefined, filter: Filter, range:
     [range.offset, range.size, filter.state, filter.place, among],
   );
   useLayoutEffect(() => watch.current?.show(wanted), [wanted]);
+  const hidden = useHidden();
   useLayoutEffect(() => {
-    if (!group) return;
+    if (!group || hidden) return; // the last view stays until the tab is shown and the node has answered
     const opened = (watch.current = watchGroup(client, group, wanted, (view) => setLatest({ group, view })));
     return () => {
       opened.close();
       watch.current = undefined;
-      setLatest(undefined);
     };
-  }, [client, group]);
+  }, [client, group, hidden]);
+  useLayoutEffect(() => () => setLatest(undefined), [client, group]);
   const view = latest?.group === group ? latest?.view : undefined;
   useEffect(() => {
     if (!view?.error || view.error.retryAfterMs) return;
@@ -97,21 +120,21 @@ const online = [...states.Available, ...states.Busy, ...states.Away];
 const notOnline = [...states.Offline, ...states.PresenceUnknown];
 const MOST_BY_NAME = 50; // a group of up to this size stays in name order, so that everybody keeps their place
 
-/** Is like `useGroupRoster`, but a large group has those who are online first. Each of the two parts is a watch. */
+/** Is like `useGroupRoster`, but a large group has those who are online first. The others are a second watch, once in sight. */
 export function useOnlineFirst(group: string | undefined, filter: Filter, range: Range): Roster {
   const [large, setLarge] = useState(false);
   const split = large && !filter.state;
   const first = useGroupRoster(group, filter, range, split ? online : undefined);
   const offset = range.offset - first.matching;
-  const beyond = { offset: Math.max(0, offset), size: offset + range.size > 0 ? range.size : 0 };
-  const rest = useGroupRoster(split ? group : undefined, filter, beyond, notOnline);
+  const reached = split && !first.loading && offset + range.size > 0;
+  const rest = useGroupRoster(reached ? group : undefined, filter, { offset: Math.max(0, offset), size: range.size }, notOnline);
   useLayoutEffect(() => void (first.loading || setLarge(first.total > MOST_BY_NAME)), [first.loading, first.total]);
   if (!split) return first;
   // The two watches get their frames separately, so for a moment a person may be in both.
   const shownFirst = new Set(Array.from({ length: range.size }, (_, i) => first.at(range.offset + i)?.person.user));
   return {
     ...first,
-    matching: Math.min(first.total, first.matching + rest.matching),
+    matching: filter.place ? first.countAt(filter.place) : first.total,
     at(index) {
       if (index < first.matching) return first.at(index);
       const entry = rest.at(index - first.matching);
