@@ -53,6 +53,9 @@ func (p *centrifuge) open(c *conn) {
 
 func (*centrifuge) publish(*conn, int, []byte) { panic("Centrifugo's publishes go through its API") }
 
+// ping sends a WebSocket ping, since Centrifugo's own protocol has none for clients.
+func (*centrifuge) ping(c *conn) { c.frame(wsPing, nil) }
+
 func (p *centrifuge) next(c *conn, in []byte) (int, error) { return p.unframe(c, in, p.onMessage) }
 
 func (p *centrifuge) onMessage(c *conn, m []byte) (err error) {

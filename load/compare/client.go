@@ -43,6 +43,7 @@ type conn struct {
 	fd, port, user int
 	unconfirmed    int
 	rest, out      []byte
+	pinger         *pinger // nil except in a load with pings
 }
 
 func newClient(l *ledger, ports []int) (*client, error) {
@@ -111,6 +112,7 @@ func (c *client) until(ctx context.Context, step func() bool) error {
 func (c *conn) read() {
 	n, err := transfer(unix.SYS_READ, c.fd, c.in[copy(c.in, c.rest):])
 	c.now = time.Now()
+	c.pinger.hear(c.now)
 	in := c.in[:len(c.rest)+n]
 	for n > 0 && len(in) > 0 && err == nil {
 		n, err = c.next(c, in)

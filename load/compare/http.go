@@ -87,6 +87,8 @@ func (w *webSocket) unframe(c *conn, in []byte, onMessage func(*conn, []byte) er
 	case in[0] == wsPing:
 		c.frame(wsPong, in[begin:end])
 		return end, nil
+	case in[0] == wsPong:
+		return end, nil
 	default:
 		return 0, fmt.Errorf("got %q", in[:end])
 	}

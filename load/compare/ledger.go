@@ -24,6 +24,7 @@ const (
 type ledger struct {
 	users     int  // number of ordinary users, and also the hot user's number
 	skips     bool // the server may skip a publish that a newer one has replaced
+	bare      bool // nobody watches anybody
 	distances []int
 	place     []int // by distance between two users: the 1-based index in the watch list; 0 if not watched
 
@@ -55,7 +56,7 @@ func newLedger(users int, skips bool) *ledger {
 }
 
 func (l *ledger) watchedBy(watcher int) []int {
-	if watcher >= l.users {
+	if watcher >= l.users || l.bare {
 		return nil
 	}
 	list := []int{l.users}

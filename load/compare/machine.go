@@ -3,10 +3,12 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"time"
@@ -143,4 +145,17 @@ func resident(pid int) float64 {
 	var total, pages float64
 	_, _ = fmt.Sscan(string(text), &total, &pages)
 	return pages * float64(os.Getpagesize())
+}
+
+// sleeps returns how often the running threads of a process have given up their CPU.
+func sleeps(pid int) (count float64) {
+	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // the thread may have ended
+		_, rest, _ := bytes.Cut(text, []byte("\nvoluntary_ctxt_switches:"))
+		var n float64
+		_, _ = fmt.Sscan(string(rest), &n)
+		count += n
+	}
+	return count
 }

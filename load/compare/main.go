@@ -28,6 +28,7 @@ type options struct {
 	node, before, commit string
 	into                 string
 	cluster, perContact  bool
+	storedLists, bare    bool
 }
 
 func main() {
@@ -38,8 +39,10 @@ func main() {
 	flag.DurationVar(&o.duration, "duration", 0, "measured time of each load (default 4s, with -cluster 5s)")
 	flag.BoolVar(&o.cluster, "cluster", false, "compare three nodes with three NATS servers and a replicated key-value bucket")
 	flag.BoolVar(&o.perContact, "watcher-per-contact", false, "with -cluster: a NATS client has one watcher for each contact, not one for all")
+	flag.BoolVar(&o.storedLists, "stored-lists", false, "Rollcall stores the watch lists, which the TypeScript SDK asks it not to")
+	flag.BoolVar(&o.bare, "bare", false, "measure only logins without watches")
 	flag.TextVar(&o.systems, "systems", all, "only the systems that match this `regexp`")
-	flag.TextVar(&o.loads, "loads", all, "only the loads that match this `regexp`: steady, busy, overload, hot")
+	flag.TextVar(&o.loads, "loads", all, "only the loads that match this `regexp`: day, steady, busy, overload, hot")
 	flag.StringVar(&o.node, "node", "bin/node", "Rollcall's `program`; the others are looked for in PATH")
 	flag.StringVar(&o.before, "before", "", "another `program` of Rollcall, measured as the system \"before\"")
 	flag.StringVar(&o.commit, "commit", "unknown", "of the node, for the printed heading")

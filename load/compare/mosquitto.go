@@ -23,7 +23,10 @@ func startMosquitto(ctx context.Context, r *run) (*server, error) {
 type mqtt struct{}
 
 // The first byte of each type of packet.
-const mqttConnect, mqttConnAck, mqttPublish, mqttSubscribe, mqttSubAck = 0x10, 0x20, 0x30, 0x82, 0x90
+const (
+	mqttConnect, mqttConnAck, mqttPublish         = 0x10, 0x20, 0x30
+	mqttSubscribe, mqttSubAck, mqttPing, mqttPong = 0x82, 0x90, 0xc0, 0xd0
+)
 
 func (mqtt) send(c *conn, kind byte, body []byte) {
 	c.out = append(binary.AppendUvarint(append(c.out, kind), uint64(len(body))), body...)
@@ -41,6 +44,8 @@ func (m mqtt) open(c *conn) {
 func (m mqtt) publish(c *conn, user int, payload []byte) {
 	m.send(c, mqttPublish, append(mqttString(nil, topic(user)), payload...))
 }
+
+func (m mqtt) ping(c *conn) { m.send(c, mqttPing, nil) }
 
 func (m mqtt) next(c *conn, in []byte) (int, error) {
 	size, n := binary.Uvarint(in[1:])
@@ -61,6 +66,7 @@ func (m mqtt) next(c *conn, in []byte) (int, error) {
 		}
 	case in[0] == mqttSubAck:
 		c.confirm(bytes.Count(body[2:], []byte{0}))
+	case in[0] == mqttPong:
 	default:
 		return end, fmt.Errorf("got % x", in[:end])
 	}

@@ -30,6 +30,8 @@ func (nats) publish(c *conn, user int, payload []byte) {
 	c.printf("PUB %s %d\r\n%s\r\n", topic(user), len(payload), payload)
 }
 
+func (nats) ping(c *conn) { c.printf("PING\r\n") }
+
 // next handles one line. A payload arrives as a line of its own.
 func (nats) next(c *conn, in []byte) (int, error) {
 	line := in[:bytes.IndexByte(in, '\n')+1]

@@ -62,7 +62,9 @@ func (r *run) startNode(ctx context.Context, c target.Config, issuer *identity.I
 		return nil, err
 	}
 	s := &server{nodes: fleet.Nodes, skips: !c.Floor}
-	s.speak = func() protocol { return &native{users: users, tokens: tokens, acknowledges: !c.Floor} }
+	s.speak = func() protocol {
+		return &native{users: users, tokens: tokens, acknowledges: !c.Floor, stored: r.storedLists}
+	}
 	if !c.Floor { // a socket may send only two frames a second, so the hot user publishes by HTTP
 		s.post = func(user int, payload []byte) (path, header, body string) {
 			return "/v1/publish", "Authorization: Bearer " + tokens[user], fmt.Sprintf(`{"source":"note","note":%q}`, payload)
@@ -77,12 +79,14 @@ type native struct {
 	users        []identity.User
 	tokens       []string
 	acknowledges bool
+	stored       bool // the node is not asked to leave the watch list unstored
 
-	conn     *conn
-	known    map[string]bool // contacts whose state has arrived during the login
-	receiver trouter.Receiver
-	timer    wheel.Timer
-	nextAck  time.Time // earliest time for the next acknowledgement
+	conn        *conn
+	known       map[string]bool // contacts whose state has arrived during the login
+	receiver    trouter.Receiver
+	timer       wheel.Timer
+	acksInPings bool      // the node allows it
+	nextAck     time.Time // earliest time for the next acknowledgement
 }
 
 // ackSpacing keeps a connection below a node's limit of 20 acknowledgements a second.
@@ -96,13 +100,21 @@ func (p *native) encode(f *messages.ClientFrame) []byte {
 
 func (p *native) open(c *conn) {
 	p.conn, p.timer.Target, p.known = c, p, make(map[string]bool, contacts+1)
-	hello := &messages.Hello{Token: p.tokens[c.user], Endpoint: "compare", Device: "Desktop", LazyAcks: true}
+	hello := &messages.Hello{Token: p.tokens[c.user], Endpoint: "compare", Device: "Desktop", LazyAcks: true, UnstoredList: !p.stored}
 	p.upgrade(c, "/v1/stream", socket.Subprotocol, p.encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Hello{Hello: hello}}))
 }
 
 func (p *native) publish(c *conn, _ int, payload []byte) {
 	note := &messages.SourcePublish{Source: "note", Note: &messages.Note{Content: string(payload)}}
 	c.frame(wsBinary, p.encode(&messages.ClientFrame{Id: 2, Frame: &messages.ClientFrame_Publish{Publish: note}}))
+}
+
+func (p *native) ping(c *conn) {
+	ping := new(messages.Ping)
+	if _, owed := p.receiver.AckDue(); owed && p.acksInPings {
+		ping.Seq = p.receiver.Ack()
+	}
+	c.frame(wsBinary, p.encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Ping{Ping: ping}}))
 }
 
 func (p *native) next(c *conn, in []byte) (int, error) { return p.unframe(c, in, p.onMessage) }
@@ -118,6 +130,7 @@ func (p *native) onMessage(c *conn, m []byte) error {
 		return fmt.Errorf("got %v", other)
 	case other.GetWelcome() != nil:
 		p.receiver.SetLazy(other.GetWelcome().LazyAcks)
+		p.acksInPings = other.GetWelcome().PingAfterMs > 0
 		watch := new(messages.WatchRequest)
 		for _, u := range c.watchedBy(c.user) {
 			watch.Add = append(watch.Add, p.users[u].MRI)
@@ -156,6 +169,7 @@ func (p *native) acknowledge(now time.Time) {
 	}
 	switch {
 	case !owed || !p.acknowledges:
+	case p.conn.pinger != nil && p.acksInPings && due.After(now):
 	case due.After(now):
 		p.conn.timers.Schedule(&p.timer, due)
 	default:

@@ -21,7 +21,11 @@ type load struct {
 	rate     float64
 	inFlight int
 	hot      bool
+	day      bool // everybody changes twelve times an hour, and the clients ping
 }
+
+// dayLength is how many times longer than the others the day is measured. Its clients act only every few seconds.
+const dayLength = 5
 
 // run is the measurement of one system in one round.
 type run struct {
@@ -33,6 +37,7 @@ type run struct {
 	server  *server
 	client  *client
 	figures figures
+	empty   float64 // resident bytes before the first connection
 }
 
 func (r *run) play(ctx context.Context, loads []load) (err error) {
@@ -50,9 +55,10 @@ func (r *run) play(ctx context.Context, loads []load) (err error) {
 		return err
 	}
 	defer r.client.close()
+	r.client.bare = r.bare
 	err = r.connect(ctx)
 	for _, l := range loads {
-		if err == nil && r.loads.MatchString(l.name) {
+		if err == nil && !r.bare && r.loads.MatchString(l.name) {
 			err = r.measure(ctx, l)
 		}
 	}
@@ -69,10 +75,17 @@ func (r *run) during(ctx context.Context, d time.Duration, step func()) error {
 }
 
 func (r *run) connect(ctx context.Context) error {
-	if err := r.during(ctx, time.Second, func() {}); err != nil {
+	if err := r.during(ctx, r.duration/2, func() {}); err != nil {
 		return err
 	}
+	idle, wakeUps := time.Now(), r.server.wakeUps()
+	if err := r.during(ctx, r.duration/2, func() {}); err != nil {
+		return err
+	}
+	r.figures["idle"] = (r.server.wakeUps() - wakeUps) / time.Since(idle).Seconds()
+	before := r.server.traffic(ctx)
 	from := r.read()
+	r.empty = from.memory
 	if err := r.client.connect(ctx, r.users+1, r.server.speak); err != nil {
 		return err
 	}
@@ -81,7 +94,9 @@ func (r *run) connect(ctx context.Context) error {
 	f["connect"] = float64(r.users) / to.at.Sub(from.at).Seconds()
 	f["memory"] = (r.read().memory - from.memory) / 1024 / float64(r.users)
 	f["connect.cpu"] = (to.cpu - from.cpu).Seconds() * 1000 / float64(r.users)
-	r.say("connect", "%8.0f/s  %s of CPU and %.1f KiB each", f["connect"], (to.cpu-from.cpu)/time.Duration(r.users), f["memory"])
+	after, users := r.server.traffic(ctx), float64(r.users)
+	r.say("connect", "%8.0f/s  %s of CPU, %.1f KiB, and %.1f items in %.1f envelopes between nodes each  idle: %.0f wake-ups/s", f["connect"],
+		(to.cpu-from.cpu)/time.Duration(r.users), f["memory"], (after.items-before.items)/users, (after.envelopes-before.envelopes)/users, f["idle"])
 	return err
 }
 
@@ -106,16 +121,21 @@ func (r *run) measure(ctx context.Context, l load) error {
 	if err != nil {
 		return err
 	}
+	duration := r.duration
+	if l.day {
+		l.rate, duration = float64(r.users)*12/3600, dayLength*duration
+		defer c.startPings()()
+	}
 	publish, err := r.publisher(ctx, l)
 	if err != nil {
 		return err
 	}
-	if err := r.during(ctx, r.duration/2, publish); err != nil {
+	if err := r.during(ctx, duration/2, publish); err != nil {
 		return err
 	}
 	c.latencies.Tick(c.now)
 	from := r.read()
-	if err := r.during(ctx, r.duration, publish); err != nil {
+	if err := r.during(ctx, duration, publish); err != nil {
 		return err
 	}
 	to, latency := r.read(), c.latencies.Tick(c.now).Quant[measure.Received.String()]
@@ -128,6 +148,8 @@ func (r *run) measure(ctx context.Context, l load) error {
 	f[l.name+".cpu"], f[l.name+".p50"], f[l.name+".p99"] = float64(each)/float64(gauge), latency.P50/1e6, latency.P99/1e6
 	f[l.name+".rate"], f[l.name+".received"] = float64(delivered)/seconds/1000, float64(to.received-from.received)/seconds/1000
 	f[l.name+".micros"], f[l.name+".memory"] = each.Seconds()*1e6, to.memory/(1<<20)
+	f[l.name+".person"] = (to.cpu - from.cpu).Seconds() * 1e6 / seconds / float64(r.users)
+	f[l.name+".resident"] = (to.memory - r.empty) / 1024 / float64(r.users)
 	f[l.name+".skipped"] = float64(c.delivered - c.received)
 	f["others"] = max(f["others"], (to.others-from.others)/seconds)
 	r.say(l.name, "%6.0f k/s  %s of CPU each = %.2f gauges of %s  server %.0f %% busy  p50 %.1f ms  p99 %.1f ms",

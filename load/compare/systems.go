@@ -3,14 +3,18 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -49,7 +53,7 @@ func (o *options) singleServers() comparison {
 		part: "compare", users: 5000, duration: 4 * time.Second,
 		systems: append(others, o.builds(1)...),
 		loads: []load{
-			{name: "steady", rate: 200}, {name: "busy", inFlight: 64}, {name: "overload", inFlight: 1024}, {name: "hot", inFlight: 8, hot: true},
+			{name: "day", day: true}, {name: "steady", rate: 200}, {name: "busy", inFlight: 64}, {name: "overload", inFlight: 1024}, {name: "hot", inFlight: 8, hot: true},
 		},
 		table: results.table,
 	}
@@ -103,6 +107,49 @@ func (s *server) usage() (cpu time.Duration, memory float64) {
 		cpu, memory = cpu+processTime(n.PID()), memory+resident(n.PID())
 	}
 	return cpu, memory
+}
+
+// wakeUps returns how often the threads of all nodes have been woken.
+func (s *server) wakeUps() (count float64) {
+	for _, n := range s.nodes {
+		count += sleeps(n.PID())
+	}
+	return count
+}
+
+// traffic counts what Rollcall's nodes have sent each other. An envelope is one write, with any number of items.
+type traffic struct{ items, envelopes float64 }
+
+// traffic returns zeros for another system.
+func (s *server) traffic(ctx context.Context) (t traffic) {
+	if s.keys == nil || len(s.nodes) == 1 {
+		return t
+	}
+	for _, n := range s.nodes {
+		t.items += sumOf(ctx, n.Admin+"/metrics", "rollcall_peer_sent_total{")
+		t.envelopes += sumOf(ctx, n.Admin+"/metrics", "rollcall_peers_envelopes_total ")
+	}
+	return t
+}
+
+// sumOf adds up the samples whose lines begin with prefix. It returns NaN if the metrics cannot be read.
+func sumOf(ctx context.Context, url, prefix string) (sum float64) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return math.NaN()
+	}
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return math.NaN()
+	}
+	defer func() { _ = answer.Body.Close() }()
+	for lines := bufio.NewScanner(answer.Body); lines.Scan(); {
+		if line := lines.Text(); strings.HasPrefix(line, prefix) {
+			value, _ := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64) // a sample ends with its value
+			sum += value
+		}
+	}
+	return sum
 }
 
 func (s *server) ports() (all []int) {

@@ -19,6 +19,8 @@ type row struct {
 }
 
 var rows = []row{
+	{"day.person", "twelve changes an hour, with pings: CPU per connected person", "%.1f µs/s", false},
+	{"day.resident", "resident memory per connection then", "%.1f KiB", false},
 	{"steady.p50", "200 publishes/s: from a publish to a watcher, p50", "%.1f ms", false},
 	{"steady.p99", "the same, p99", "%.1f ms", false},
 	{"steady.micros", "CPU per delivery: 200 publishes/s", "%.1f µs", false},
@@ -27,7 +29,8 @@ var rows = []row{
 	{"hot.received", "one user whom all watch, 8 publishes in flight: deliveries/s", "%.0f k", true},
 	{"hot.rate", "the same, also counting states that a newer one replaced", "%.0f k", true},
 	{"connect", "logins/s, each with 51 watches", "%.0f", true},
-	{"memory", "resident memory per connection", "%.1f KiB", false},
+	{"connect.cpu", "CPU per login", "%.2f ms", false},
+	{"memory", "resident memory per connection, 2 s after the logins", "%.1f KiB", false},
 }
 
 var clusterRows = []row{
@@ -40,7 +43,8 @@ var clusterRows = []row{
 	{"busy.p99", "the same, p99", "%.0f ms", false},
 	{"busy.skipped", "deliveries skipped for a newer state, in the whole run", "%.0f", false},
 	{"connect", "logins/s", "%.0f", true},
-	{"connect.cpu", "CPU per login", "%.1f ms", false},
+	{"connect.cpu", "CPU per login", "%.2f ms", false},
+	{"idle", "wake-ups of the three idle nodes", "%.0f/s", false},
 	{"memory", "resident memory per connection", "%.0f KiB", false},
 	{"busy.memory", "resident memory of all nodes at the end", "%.0f MiB", false},
 }

@@ -139,6 +139,8 @@ func (s *server) message(c *conn, m []byte) bool {
 		s.watch(c, f.Id, x.Watch.Add)
 	case *messages.ClientFrame_Publish:
 		return s.publish(c, f.Id, x.Publish)
+	case *messages.ClientFrame_Ping:
+		s.answer(c, &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})
 	}
 	return true
 }

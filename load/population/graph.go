@@ -21,6 +21,11 @@ func (p *People) graph(r *rand.Rand) {
 	}
 	p.Watches = g.lists
 	p.hot(r)
+	for u, page := range p.Pages {
+		if page {
+			p.Watches[u] = []int32{int32(u)} // the page shows its user's own status
+		}
+	}
 	p.Watched = make([]int32, c.Users)
 	for _, list := range p.Watches {
 		for _, w := range list {

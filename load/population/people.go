@@ -20,6 +20,7 @@ type Config struct {
 	Virtual    float64 // share of users whose devices are virtual endpoints, which have no socket
 	Stored     int     // total users in the store, including those who never log in; 0 means Users
 	Calendars  float64 // share of users who have a calendar of the maximum size
+	Pages      float64 // share of users whose devices are open pages, which watch groups instead of contacts
 }
 
 // Contacts is the distribution of the number of users that a user watches. It is log-normal, as in real address books:
@@ -65,6 +66,7 @@ type People struct {
 	Devices []Device  // grouped by user, with the Desktop first
 	First   []int32   // the index in Devices of each user's Desktop
 	Virtual []bool    // whether each user's devices are virtual endpoints
+	Pages   []bool    // whether each user's devices are open pages
 
 	Part  Part    // Devices holds only this part's devices
 	whole *People // the population before Split; nil if it was not split
@@ -110,6 +112,7 @@ const (
 	streamVirtual
 	streamParts
 	streamShift
+	streamPages
 )
 
 func source(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
@@ -117,6 +120,10 @@ func source(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 
 // Generate creates a population from a seed. c must have passed Check.
 func Generate(c Config, seed uint64) *People {
 	p := &People{Config: c, Seed: seed, Tenant: tenants(c.Users, c.Tenants)}
+	p.Pages = make([]bool, c.Users)
+	for _, u := range sample(source(seed, streamPages), c.Users, c.Pages) {
+		p.Pages[u] = true
+	}
 	p.graph(source(seed, streamGraph))
 	p.devices(source(seed, streamDevices))
 	p.Virtual = make([]bool, c.Users)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/load/internal/page"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/socket"
@@ -67,13 +68,17 @@ type client struct {
 	timer wheel.Timer // schedules the next connection attempt or, while connected, the next acknowledgement
 
 	// The devices that watch this user read these fields without holding mu.
-	bystanderFrom atomic.Int64  // the moment from which publishes count for measure.Bystanders; 0 if not a bystander
-	onlineVersion atomic.Uint64 // showing this user as Offline in a later version is an error; 0 if the user may be offline
-	shownOffline  atomic.Bool   // this user was already counted in measure.FalseOffline
+	bystanderFrom atomic.Int64                    // the moment from which publishes count for measure.Bystanders; 0 if not a bystander
+	onlineVersion atomic.Uint64                   // showing this user as Offline in a later version is an error; 0 if the user may be offline
+	sent          atomic.Pointer[measure.Publish] // the last publish that was sent; kept only if there are pages
+	shownOffline  atomic.Bool                     // this user was already counted in measure.FalseOffline
+
+	at uint32 // offset of this device's entries in run.versions; constant
 
 	mu            sync.Mutex
-	transport     transport // nil while disconnected
-	lostTransport transport // the connection cut by a simulated outage; closed when the outage ends
+	transport     transport  // nil while disconnected
+	lostTransport transport  // the connection cut by a simulated outage; closed when the outage ends
+	page          *page.Page // nil unless the device is an open page
 	rx            trouter.Receiver
 	session       string
 	attemptAt     moment // when the current connection attempt was due
@@ -81,7 +86,6 @@ type client struct {
 	onlineAt      moment // when the scenario last gave the device a network; delivery waits count from then
 	welcomedAt    moment // when the current connection was welcomed
 	lastAck       moment
-	at            uint32   // offset of this device's entries in run.versions; constant
 	snapshotsLeft int32    // snapshots still expected
 	target        int32    // index of the node of the current connection or the next attempt
 	retryAt       []moment // when each target's Retry-After ends; nil until a node has sent one
@@ -107,6 +111,11 @@ func (c *client) publishes() bool { return c.device().Kind == population.Desktop
 
 // virtual reports whether the device is a virtual endpoint, which needs no socket.
 func (c *client) virtual() bool { return c.run.cfg.People.Virtual[c.user] }
+
+// speaksJSON reports whether the device's socket imitates the TypeScript SDK.
+func (c *client) speaksJSON() bool {
+	return c.page != nil || float64(uint32(c.index)*2246822519) < c.run.cfg.Scenario.Clients.JSON*(1<<32) // a hash, as in usesEvents
+}
 
 // list returns the users that the device watches, in ascending order.
 func (c *client) list() []int32 { return c.run.cfg.People.Watches[c.user] }
@@ -268,7 +277,11 @@ func (c *client) dial(ctx context.Context) {
 		aim := c.target
 		c.mu.Unlock()
 		dialling, cancel := context.WithTimeout(ctx, dialTime)
-		conn, err = socket.Dial(dialling, r.router.target(aim), r.router.source(c.index))
+		dial := socket.Dial
+		if c.speaksJSON() {
+			dial = socket.DialJSON
+		}
+		conn, err = dial(dialling, r.router.target(aim), r.router.source(c.index))
 		cancel()
 	}
 	c.mu.Lock()
@@ -281,7 +294,7 @@ func (c *client) dial(ctx context.Context) {
 		_ = conn.Close() // no longer wanted
 		return
 	}
-	w := &socketTransport{client: c, conn: conn, from: r.router.target(c.target), unwelcomed: time.AfterFunc(dialTime, conn.Silence)}
+	w := &socketTransport{client: c, conn: conn, json: c.speaksJSON(), from: r.router.target(c.target), unwelcomed: time.AfterFunc(dialTime, conn.Silence)}
 	c.transport, c.stage = w, helloSent
 	w.hello(token)
 	r.wg.Go(w.read)

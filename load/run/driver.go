@@ -157,7 +157,7 @@ func (r *Run) connect() {
 	}
 }
 
-// acknowledge sends the acknowledgements and retries whose timers have fired, until the run ends.
+// acknowledge sends the acknowledgements, retries and pings whose timers have fired, until the run ends.
 func (r *Run) acknowledge() {
 	for {
 		select {
@@ -165,6 +165,8 @@ func (r *Run) acknowledge() {
 			c.acknowledge(time.Now())
 		case p := <-r.retries:
 			p.do()
+		case p := <-r.pingers:
+			p.check(time.Now())
 		case <-r.ctx.Done():
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/load/measure"
+	"rollcall/trouter"
 )
 
 // Request IDs. A device has at most one request of each kind in flight, so they are constant.
@@ -15,6 +16,7 @@ const (
 	tokenID   = 3
 	byeID     = 4
 	inputID   = 5
+	groupID   = 6
 )
 
 // Unless noted otherwise, the client methods in this file require c.mu to be held.
@@ -34,7 +36,7 @@ func (c *client) onWelcome(session string, resumed bool, watches int, now time.T
 		if !c.newSession {
 			r.recorder.Record(measure.Resumed, c.index, c.since(c.attemptAt, now))
 		}
-		if c.snapshotsLeft == 0 {
+		if c.informed() {
 			c.arrived(now)
 			return
 		}
@@ -55,10 +57,13 @@ func (c *client) onWelcome(session string, resumed bool, watches int, now time.T
 	if watches != len(have) || !c.wasReady && len(have) > 0 {
 		c.transport.watch()
 	}
-	if c.snapshotsLeft == 0 {
+	if c.informed() {
 		c.arrived(now)
 	}
 }
+
+// informed reports whether the device has the first state of every user and group that it watches.
+func (c *client) informed() bool { return c.snapshotsLeft == 0 && (c.page == nil || c.page.Loaded()) }
 
 // graceLeft is how long a device can be disconnected and still be sure that the node has kept its session.
 const graceLeft = 10 * time.Second
@@ -142,6 +147,9 @@ func (c *client) sendPublish(p measure.Publish) {
 		c.run.recorder.Add(measure.Published, 1)
 	}
 	c.state, c.publishSent = p.State, true
+	if c.run.company != nil {
+		c.sent.Store(new(p))
+	}
 	c.transport.publish(p.State)
 }
 
@@ -154,7 +162,7 @@ func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 		for range refused {
 			r.recorder.Deny(measure.Denied, "watch_refused")
 		}
-		if c.snapshotsLeft -= int32(refused); refused > 0 && c.snapshotsLeft == 0 && c.stage == watching {
+		if c.snapshotsLeft -= int32(refused); refused > 0 && c.informed() && c.stage == watching {
 			c.arrived(now)
 		}
 	case byeID:
@@ -273,7 +281,7 @@ func (c *client) onItem(user int32, version uint64, availability, activity []byt
 		}
 	}
 	if snapshot && c.snapshotsLeft > 0 {
-		if c.snapshotsLeft--; c.snapshotsLeft == 0 && c.stage == watching {
+		if c.snapshotsLeft--; c.informed() && c.stage == watching {
 			c.arrived(now)
 		}
 	}
@@ -337,6 +345,9 @@ func (c *client) scheduleAck(now time.Time) {
 	due, owed := c.rx.AckDue()
 	if !owed || c.slow == silent && c.stage == ready {
 		return
+	}
+	if latest := c.run.time(c.lastAck).Add(trouter.LazyAckDelay); latest.Before(due) && c.speaksJSON() && !c.acksInPings() {
+		due = latest // the TypeScript SDK counts the delay from its previous acknowledgement
 	}
 	if earliest := c.run.time(c.lastAck).Add(ackSpacing); due.Before(earliest) {
 		due = earliest

@@ -17,6 +17,7 @@ import (
 
 	"rollcall/internal/base/pause"
 	"rollcall/load/identity"
+	"rollcall/load/internal/page"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/report"
@@ -91,6 +92,8 @@ type Run struct {
 	renewals chan *socketTransport
 	posts    chan post
 	retries  chan *retry
+	pingers  chan *pinger
+	company  *page.Company // nil if there are no pages
 	router   router
 	closed   *closedLoop
 	arriving chan struct{} // semaphore for first logins in progress; nil if they are not limited
@@ -151,6 +154,7 @@ func New(cfg Config) *Run {
 		c.target = int32(d % max(len(cfg.Targets), 1))
 		at += len(c.list())
 	}
+	r.openPages()
 	for i, d := range cfg.People.Slow(cfg.Scenario.Slow.Silent + cfg.Scenario.Slow.Stopped) {
 		r.clients[d].slow = silent
 		if total := cfg.Scenario.Slow.Silent + cfg.Scenario.Slow.Stopped; float64(i%100) < 100*cfg.Scenario.Slow.Stopped/total {
@@ -169,6 +173,7 @@ func New(cfg Config) *Run {
 	r.renewals = make(chan *socketTransport, len(r.clients))
 	r.posts = make(chan post, 4*len(r.clients)) // a watch, a publish and two acknowledgements per device
 	r.retries = make(chan *retry, len(r.clients))
+	r.pingers = make(chan *pinger, len(r.clients))
 	if n := cfg.Scenario.Connect.InFlight; n > 0 {
 		r.arriving = make(chan struct{}, n)
 	}
@@ -226,6 +231,9 @@ func (r *Run) play(ctx context.Context) error {
 	logins := r.cfg.People.Logins(s.Connect.Over, s.Activity)
 	events := r.cfg.People.Events(s.Activity, s.Disturb, s.Duration)
 	if err := r.cfg.awaitLogins(ctx); err != nil {
+		return err
+	}
+	if err := r.importDirectory(ctx); err != nil {
 		return err
 	}
 	r.readLiveMemory(ctx, 0)

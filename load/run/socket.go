@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"rollcall/load/internal/jsonframe"
 	"rollcall/load/measure"
 	"rollcall/load/population"
 	"rollcall/load/socket"
@@ -18,14 +19,20 @@ import (
 type socketTransport struct {
 	client      *client
 	conn        *socket.Conn
+	json        bool
 	from        socket.Target
 	redirection *redirection // set when the node has redirected the device
 	unwelcomed  *time.Timer  // closes the connection if no welcome arrives in time
+	pinger      *pinger      // nil before the welcome, and if the scenario has no pings
 }
 
 // send writes a frame. It ignores write errors, because the reader then fails too.
 func (w *socketTransport) send(f *messages.ClientFrame) {
-	if b, err := f.MarshalVT(); err == nil {
+	encode := (*messages.ClientFrame).MarshalVT
+	if w.json {
+		encode = jsonframe.Encode
+	}
+	if b, err := encode(f); err == nil {
 		_ = w.conn.Send(b)
 	}
 }
@@ -33,6 +40,7 @@ func (w *socketTransport) send(f *messages.ClientFrame) {
 func (w *socketTransport) hello(token string) {
 	c := w.client
 	hello := &messages.Hello{Token: token, Endpoint: c.endpoint(), Device: c.device().Kind.String(), LazyAcks: c.slow == prompt}
+	hello.UnstoredList = c.run.cfg.Scenario.Clients.UnstoredLists
 	if c.session != "" {
 		hello.Session, hello.Ack = c.session, c.rx.Last()
 	}
@@ -70,7 +78,13 @@ func (w *socketTransport) publish(s population.State) {
 	}}})
 }
 
-func (w *socketTransport) ack(seq uint64) { _ = w.conn.Send(socket.AckFrame(nil, seq)) } // the reader notices a failure
+func (w *socketTransport) ack(seq uint64) {
+	if w.json {
+		w.send(&messages.ClientFrame{Frame: &messages.ClientFrame_Ack{Ack: &messages.Ack{Seq: seq}}})
+		return
+	}
+	_ = w.conn.Send(socket.AckFrame(nil, seq)) // the reader notices a failure
+}
 
 func (w *socketTransport) active() {
 	w.send(&messages.ClientFrame{Id: inputID, Frame: &messages.ClientFrame_Activity{Activity: &messages.Activity{Active: true}}})
@@ -128,17 +142,24 @@ func readLoop[M any](c *client, l transport, from reader[M], take func(M, time.T
 // onMessage handles a message. An error ends the connection.
 func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 	c := w.client
-	b, isBatch, f, err := socket.Decode(m)
-	switch {
-	case err != nil:
+	b, isBatch, f, err := w.decode(m)
+	if err != nil {
 		return err
-	case isBatch:
+	}
+	w.pinger.hear(f, now)
+	if isBatch {
 		return w.batch(b, now)
 	}
 	switch x := f.Frame.(type) {
+	case *messages.ServerFrame_Batch:
+		w.decodedBatch(x.Batch, len(m), now)
+	case *messages.ServerFrame_Group:
+		return c.onGroup(x.Group, now)
 	case *messages.ServerFrame_Welcome:
 		w.unwelcomed.Stop()
 		c.rx.SetLazy(x.Welcome.LazyAcks)
+		w.startPings(x.Welcome, now)
+		w.watchGroups()
 		c.onWelcome(x.Welcome.Session, x.Welcome.Resumed, int(x.Welcome.Watching), now)
 	case *messages.ServerFrame_Done:
 		c.onDone(f.Id, len(x.Done.Refused), x.Done.Version, now)
@@ -152,6 +173,27 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 		w.notice(x.Notice)
 	}
 	return nil
+}
+
+// decode is like socket.Decode, but decodes a batch in JSON like any other frame.
+func (w *socketTransport) decode(m []byte) (b socket.Batch, isBatch bool, f *messages.ServerFrame, err error) {
+	if !w.json {
+		return socket.Decode(m)
+	}
+	if f, err = jsonframe.Decode(m); err != nil {
+		err = fmt.Errorf("%w: %w", socket.ErrFrame, err)
+	}
+	return b, false, f, err
+}
+
+func (w *socketTransport) decodedBatch(b *messages.Batch, size int, now time.Time) {
+	c := w.client
+	if c.onBatch(b.Seq, size, now) {
+		for _, it := range b.Items {
+			c.onItem(c.run.names.byName([]byte(it.User)), it.Version, []byte(it.Availability), []byte(it.Activity), now)
+		}
+	}
+	c.scheduleAck(now)
 }
 
 func (w *socketTransport) batch(b socket.Batch, now time.Time) error {

@@ -67,10 +67,33 @@ func (s *Scenario) contradictions() (out []contradiction) {
 	if s.Activity.HotEvery > 0 && s.Population.Hot.Users == 0 {
 		say("activity.hot_every", "there are no hot users: set population.hot")
 	}
+	s.checkClients(say)
 	s.checkFaults(say)
 	s.checkDay(say)
 	s.checkRamp(say)
 	return out
+}
+
+// idleAfter is how long a person without input keeps the published state, under the default policy.
+const idleAfter = 5 * time.Minute
+
+// checkClients refuses pages where the load tester would not know the state that everybody must be shown in.
+func (s *Scenario) checkClients(say func(field, reason string, args ...any)) {
+	if s.Clients.TLS && (s.Connect.SSE > 0 || s.Population.Calendars > 0) {
+		say("clients.tls", "only sockets use it: leave out connect.sse and population.calendars")
+	}
+	if s.Population.Pages == 0 {
+		return
+	}
+	if s.Population.Virtual+s.Connect.SSE+s.Slow.Silent+s.Slow.Stopped > 0 {
+		say("population.pages", "all devices must be prompt sockets: leave out population.virtual, connect.sse and slow")
+	}
+	if s.Activity.Kind == population.KindDay {
+		say("population.pages", "the states of a working day are not checked in groups: use another activity.kind")
+	}
+	if input := s.Activity.InputEvery; (input == 0 || input >= idleAfter) && s.Connect.Over+s.Duration+s.Settle >= idleAfter {
+		say("population.pages", "people would fade to idle, and be counted as such: set activity.input_every below %s", idleAfter)
+	}
 }
 
 // Scale changes the number of users, and scales the rates and other totals in proportion.

@@ -9,7 +9,8 @@ import (
 
 // Target describes the nodes that the load tester starts when --target is not given.
 type Target struct {
-	Nodes int // cluster size; 1 is a standalone node
+	Nodes         int  // cluster size; 1 is a standalone node
+	DefaultLimits bool // they keep their limits of sockets and handshakes
 }
 
 // Kinds of faults.

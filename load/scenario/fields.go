@@ -36,6 +36,7 @@ func (p *parser) scenario(s *Scenario) fields {
 				"in_flight": p.integer(&s.Connect.InFlight, 0, 100_000),
 			})
 		},
+		"clients":  func(path string, n *yaml.Node) { p.mapping(path, n, p.clients(&s.Clients)) },
 		"activity": func(path string, n *yaml.Node) { p.mapping(path, n, p.activity(&s.Activity)) },
 		"storms": func(path string, n *yaml.Node) {
 			p.list(path, n, 100, func(path string, n *yaml.Node) {
@@ -59,7 +60,7 @@ func (p *parser) scenario(s *Scenario) fields {
 			})
 		},
 		"target": func(path string, n *yaml.Node) {
-			p.mapping(path, n, fields{"nodes": p.integer(&s.Target.Nodes, 1, mostNodes)})
+			p.mapping(path, n, fields{"nodes": p.integer(&s.Target.Nodes, 1, mostNodes), "default_limits": p.boolean(&s.Target.DefaultLimits)})
 		},
 		"faults": func(path string, n *yaml.Node) { p.faults(s, path, n) },
 		"objectives": func(path string, n *yaml.Node) {
@@ -80,6 +81,7 @@ func (p *parser) population(c *population.Config) fields {
 		"virtual":    p.number(&c.Virtual, 0, 1),
 		"stored":     p.integer(&c.Stored, 2, mostUsers),
 		"calendars":  p.number(&c.Calendars, 0, 1),
+		"pages":      p.number(&c.Pages, 0, 1),
 		"contacts": func(path string, n *yaml.Node) {
 			p.mapping(path, n, fields{
 				"median": p.integer(&c.Contacts.Median, 0, population.MaxContacts),
@@ -94,6 +96,10 @@ func (p *parser) population(c *population.Config) fields {
 			})
 		},
 	}
+}
+
+func (p *parser) clients(c *Clients) fields {
+	return fields{"json": p.number(&c.JSON, 0, 1), "pings": p.boolean(&c.Pings), "tls": p.boolean(&c.TLS), "unstored_lists": p.boolean(&c.UnstoredLists)}
 }
 
 func (p *parser) activity(a *population.Activity) fields {

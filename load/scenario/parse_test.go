@@ -39,7 +39,8 @@ storms:
 flicker: {share: 0.4, every: 9s, away: 1s}
 slow: {silent: 0.01, stopped: 0}
 policy: {change_interval: 2s, grace: 30s, unlimited: true}
-target: {nodes: 2}
+target: {nodes: 2, default_limits: true}
+clients: {json: 0.5, pings: true}
 objectives:
   - received.p99 <= 100ms
   - server.memory < 2GiB
@@ -63,9 +64,10 @@ objectives:
 			Storms:  []population.Storm{{At: 10 * time.Second, Over: time.Second, Share: 0.5, Away: 2 * time.Second, Spread: 3 * time.Second}},
 			Flicker: population.Flicker{Share: 0.4, Every: 9 * time.Second, Away: time.Second},
 		},
-		Slow:   Slow{Silent: 0.01, Stopped: 0},
-		Target: Target{Nodes: 2},
-		Policy: Policy{ChangeInterval: 2 * time.Second, Grace: 30 * time.Second, Unlimited: true},
+		Slow:    Slow{Silent: 0.01, Stopped: 0},
+		Target:  Target{Nodes: 2, DefaultLimits: true},
+		Clients: Clients{JSON: 0.5, Pings: true},
+		Policy:  Policy{ChangeInterval: 2 * time.Second, Grace: 30 * time.Second, Unlimited: true},
 		Objectives: []Objective{
 			{Text: "received.p99 <= 100ms", Metric: "received.p99", Op: "<=", Limit: 1e8, Unit: Time},
 			{Text: "server.memory < 2GiB", Metric: "server.memory", Op: "<", Limit: 2 << 30, Unit: Bytes},

@@ -16,6 +16,7 @@ type Scenario struct {
 	Settle     time.Duration // time after the load within which every watcher must have the latest state
 	Population population.Config
 	Connect    Connect
+	Clients    Clients
 	Activity   population.Activity
 	Disturb    population.Disturbance
 	Slow       Slow
@@ -34,6 +35,15 @@ type Connect struct {
 	Token    time.Duration // lifetime of the tokens that the load tester signs; they are renewed in time
 	InFlight int           // maximum number of concurrent logins; 0 means no limit
 	SSE      float64       // share of the devices that use server-sent events
+}
+
+// Clients says how closely the sockets imitate the SDKs.
+type Clients struct {
+	JSON  float64 // share of the devices that speak JSON and acknowledge as the TypeScript SDK does; pages always do
+	Pings bool    // devices ping their node, and leave one that does not answer
+	TLS   bool    // the load tester's own nodes require TLS
+
+	UnstoredLists bool // sockets ask the nodes not to store their watch lists
 }
 
 // Slow gives the shares of all devices that simulate slow consumers.

@@ -15,6 +15,7 @@ import (
 
 const (
 	opContinue = 0x0
+	opText     = 0x1
 	opBinary   = 0x2
 	opClose    = 0x8
 	opPing     = 0x9
@@ -49,6 +50,7 @@ type Conn struct {
 	skip     int    // bytes of the last frame that are still buffered in r
 	large    []byte // the last frame's payload, if it did not fit into r
 	received atomic.Int64
+	text     bool // messages are text frames
 
 	mu  sync.Mutex // held while writing
 	out []byte
@@ -66,7 +68,7 @@ func (c *Conn) Read() ([]byte, error) {
 			return nil, err
 		}
 		switch op {
-		case opBinary:
+		case c.op():
 			return payload, nil
 		case opPing:
 			if err := c.write(opPong, payload); err != nil {
@@ -119,7 +121,7 @@ func (c *Conn) frame() (op byte, payload []byte, err error) {
 	if n > maxFrame {
 		return 0, nil, ErrLarge
 	}
-	if first&final == 0 || op != opBinary && op != opPing && op != opPong && op != opClose || op >= opClose && n > 125 {
+	if first&final == 0 || op != c.op() && op != opPing && op != opPong && op != opClose || op >= opClose && n > 125 {
 		return 0, nil, ErrFrame
 	}
 	_, _ = c.r.Discard(size) // cannot fail: the bytes are buffered
@@ -159,7 +161,15 @@ func closed(payload []byte) error {
 }
 
 // Send writes a message. It does not retain the slice.
-func (c *Conn) Send(message []byte) error { return c.write(opBinary, message) }
+func (c *Conn) Send(message []byte) error { return c.write(c.op(), message) }
+
+// op returns the opcode of messages.
+func (c *Conn) op() byte {
+	if c.text {
+		return opText
+	}
+	return opBinary
+}
 
 func (c *Conn) write(op byte, payload []byte) error {
 	c.mu.Lock()

@@ -23,6 +23,8 @@ import (
 // Subprotocol is the WebSocket subprotocol that Dial requests.
 const Subprotocol = "rollcall.v1.proto"
 
+const subprotocolJSON = "rollcall.v1.json"
+
 // Target is a node's public address.
 type Target struct {
 	URL  string // the http:// or https:// URL, without a trailing slash
@@ -84,11 +86,20 @@ const readBuffer = 2 << 10
 // Dial opens a WebSocket connection. It uses source as the local address, unless that is the zero value. ctx limits
 // both connecting and the handshake. If the server refuses, the error is a *Refused.
 func Dial(ctx context.Context, to Target, source netip.Addr) (*Conn, error) {
+	return dialWith(ctx, to, source, Subprotocol)
+}
+
+// DialJSON is like Dial for a connection whose messages are JSON.
+func DialJSON(ctx context.Context, to Target, source netip.Addr) (*Conn, error) {
+	return dialWith(ctx, to, source, subprotocolJSON)
+}
+
+func dialWith(ctx context.Context, to Target, source netip.Addr, subprotocol string) (*Conn, error) {
 	raw, stop, err := connect(ctx, to, source)
 	if err != nil {
 		return nil, err
 	}
-	c, err := handshake(ctx, raw, to)
+	c, err := handshake(ctx, raw, to, subprotocol)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -120,7 +131,7 @@ func secured(ctx context.Context, raw net.Conn, to Target) (net.Conn, error) {
 	return secure, secure.HandshakeContext(ctx)
 }
 
-func handshake(ctx context.Context, raw net.Conn, to Target) (*Conn, error) {
+func handshake(ctx context.Context, raw net.Conn, to Target, subprotocol string) (*Conn, error) {
 	raw, err := secured(ctx, raw, to)
 	if err != nil {
 		return nil, err
@@ -129,7 +140,7 @@ func handshake(ctx context.Context, raw net.Conn, to Target) (*Conn, error) {
 	_, _ = rand.Read(nonce[:]) // never fails
 	key := base64.StdEncoding.EncodeToString(nonce[:])
 	request := "GET " + to.path + " HTTP/1.1\r\nHost: " + to.host + "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
-		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: " + key + "\r\nSec-WebSocket-Protocol: " + Subprotocol + "\r\n\r\n"
+		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: " + key + "\r\nSec-WebSocket-Protocol: " + subprotocol + "\r\n\r\n"
 	if _, err := io.WriteString(raw, request); err != nil {
 		return nil, err
 	}
@@ -142,10 +153,10 @@ func handshake(ctx context.Context, raw net.Conn, to Target) (*Conn, error) {
 	if res.StatusCode != http.StatusSwitchingProtocols {
 		return nil, refused(res)
 	}
-	if res.Header.Get("Sec-WebSocket-Accept") != Accept(key) || res.Header.Get("Sec-WebSocket-Protocol") != Subprotocol {
-		return nil, fmt.Errorf("%s does not speak %s", to.URL, Subprotocol)
+	if res.Header.Get("Sec-WebSocket-Accept") != Accept(key) || res.Header.Get("Sec-WebSocket-Protocol") != subprotocol {
+		return nil, fmt.Errorf("%s does not speak %s", to.URL, subprotocol)
 	}
-	return &Conn{raw: raw, r: r}, nil
+	return &Conn{raw: raw, r: r, text: subprotocol == subprotocolJSON}, nil
 }
 
 // Accept returns the Sec-WebSocket-Accept value for a handshake key.

@@ -94,6 +94,8 @@ func (n Need) Check(m Machine) []string {
 		advice := "widen net.ipv4.ip_local_port_range, name more of the cluster's nodes with --target"
 		if n.Loopback && n.Sources < m.Loopback {
 			advice += fmt.Sprintf(", use more source addresses: --sources %d", (n.Sockets+m.Ports-1)/m.Ports)
+		} else if !n.Loopback {
+			advice += ", connect from more addresses of this machine"
 		}
 		out = append(out, fmt.Sprintf("ports: %d connections from %d addresses to %d targets, each pair has %d ephemeral ports: %s, %s",
 			n.Sockets, n.Sources, n.Targets, m.Ports, advice, fewer(share(per))))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,9 +21,9 @@ type Config struct {
 	Nodes    int      // 0 means 1
 	Issuer   string
 	Audience string
-	Sockets  int      // connections that each node must accept
+	Sockets  int      // connections that each node must accept; negative keeps the default limits
 	NoFsync  bool     // do not force commits to the disk
-	More     []string // extra flags for each node
+	More     []string // extra flags for each node; with --tls-cert its URL is https
 	Stored   *Stored  // initial contents of the stores; nil for empty stores
 	Floor    bool     // run the floor server instead of nodes
 }
@@ -166,15 +167,17 @@ func (f *Fleet) Stop() error {
 
 // arguments returns the command-line arguments for the node n.
 func (c *Config) arguments(n *Node) []string {
-	most := strconv.Itoa(2*c.Sockets + 1000) // in a storm, all clients may reconnect before their old sockets are closed
 	args := append([]string{}, c.Command[1:]...)
 	if c.Floor {
-		return append(args, "floor", "--listen", strings.TrimPrefix(n.URL, "http://"), "--admin-listen", strings.TrimPrefix(n.Admin, "http://"))
+		return append(args, "floor", "--listen", n.listen, "--admin-listen", strings.TrimPrefix(n.Admin, "http://"))
 	}
 	args = append(args, "serve",
-		"--listen", strings.TrimPrefix(n.URL, "http://"), "--admin-listen", strings.TrimPrefix(n.Admin, "http://"), "--data", n.data,
-		"--issuer", c.Issuer, "--audience", c.Audience,
-		"--max-sockets", most, "--max-sockets-per-address", most, "--max-handshakes", "100000")
+		"--listen", n.listen, "--admin-listen", strings.TrimPrefix(n.Admin, "http://"), "--data", n.data,
+		"--issuer", c.Issuer, "--audience", c.Audience)
+	if c.Sockets >= 0 {
+		most := strconv.Itoa(2*c.Sockets + 1000) // in a storm, all clients may reconnect before their old sockets are closed
+		args = append(args, "--max-sockets", most, "--max-sockets-per-address", most, "--max-handshakes", "100000")
+	}
 	if c.NoFsync {
 		args = append(args, "--no-fsync")
 	}
@@ -189,6 +192,10 @@ func newNode(c Config, i int, free []int, failed chan<- error) *Node {
 	n := &Node{
 		URL: "http://" + local(free[0]), Admin: "http://" + local(free[1]),
 		Log: filepath.Join(c.Dir, name+".log"), data: filepath.Join(c.Dir, name), name: name, program: c.Command[0], failed: failed,
+	}
+	n.listen, n.probed = local(free[0]), n.URL
+	if slices.Contains(c.More, "--tls-cert") {
+		n.URL, n.probed = "https://"+n.listen, n.Admin
 	}
 	if c.Nodes > 1 {
 		n.Gossip, n.peer = local(free[2]), local(free[3])

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,7 +27,9 @@ type Node struct {
 
 	name    string
 	data    string // directory
+	listen  string // host:port
 	peer    string // host:port
+	probed  string // the URL that is asked whether the node is ready
 	program string
 	args    []string
 	failed  chan<- error
@@ -207,7 +210,7 @@ func (n *Node) Return(ctx context.Context) error {
 
 func (n *Node) ready(ctx context.Context) error {
 	for {
-		err := Ready(ctx, n.URL)
+		err := Ready(ctx, cmp.Or(n.probed, n.URL))
 		if err == nil {
 			if n.startTime == 0 {
 				n.startTime = time.Since(n.started)

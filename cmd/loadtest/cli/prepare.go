@@ -2,12 +2,16 @@ package cli
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
+	"time"
 
+	"rollcall/cluster/devca"
 	"rollcall/load/identity"
 	"rollcall/load/population"
 	"rollcall/load/run"
@@ -87,11 +91,7 @@ func (o *Options) prepare(ctx context.Context, s *scenario.Scenario, people *pop
 	for _, t := range p.config.Targets {
 		need.Loopback = need.Loopback && t.Loopback()
 	}
-	for i := range o.sources(need) {
-		if need.Loopback {
-			p.config.Sources = append(p.config.Sources, netip.AddrFrom4([4]byte{127, 0, 0, byte(2 + i)}))
-		}
-	}
+	p.config.Sources = o.sources(s, need)
 	return p, nil
 }
 
@@ -134,10 +134,9 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 		Command: program, Dir: dir, Nodes: s.Target.Nodes, Issuer: p.keys.URL, Audience: identity.Audience,
 		Sockets: sockets(p.config.People), NoFsync: o.NoFsync, Floor: o.Floor,
 	}
-	if devices, _ := p.config.People.Hosted(); devices > 0 {
-		if c.More, err = clusterArgs(dir, c.Nodes); err != nil {
-			return err
-		}
+	secure, err := p.configure(&c)
+	if err != nil {
+		return err
 	}
 	if !o.Floor {
 		if c.Stored, err = stored(p.config.People, s.Policy, issuer.Users()); err != nil {
@@ -149,14 +148,42 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 		return err
 	}
 	p.config.Identity, p.config.Admins, p.config.Fleet = issuer, p.fleet.Admins(), p.fleet
-	if err := p.aim(p.fleet.URLs()...); err != nil {
+	if err := p.aim(secure, p.fleet.URLs()...); err != nil {
 		return err
 	}
 	if o.Floor || s.Policy.Unlimited {
 		return nil // nothing to set: the floor server has no policies, and unlimited policies are already stored
 	}
-	return target.SetPolicies(ctx, p.fleet.Nodes[0].URL, tenants(issuer.Users()),
+	return target.SetPolicies(ctx, p.fleet.Nodes[0].Admin, tenants(issuer.Users()),
 		target.Policy{ChangeInterval: s.Policy.ChangeInterval, Grace: s.Policy.Grace}, issuer.Administrator)
+}
+
+// configure adds what the scenario needs to the nodes' flags. If they require TLS, it returns the clients' configuration.
+func (p *prepared) configure(c *target.Config) (secure *tls.Config, err error) {
+	s := p.config.Scenario
+	if s.Target.DefaultLimits {
+		c.Sockets = -1
+	}
+	if devices, _ := p.config.People.Hosted(); devices > 0 {
+		if c.More, err = clusterArgs(c.Dir, c.Nodes); err != nil {
+			return nil, err
+		}
+	}
+	if !s.Clients.TLS {
+		return nil, nil
+	}
+	dir := filepath.Join(c.Dir, "tls")
+	err = devca.Write(devca.Request{
+		Dir: dir, Cluster: target.ClusterName, Nodes: []devca.Node{{Name: "public", Hosts: []string{"127.0.0.1"}}}, Now: time.Now(), Valid: certificateLife,
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.More = append(c.More, "--tls-cert", filepath.Join(dir, "public", "node.pem"), "--tls-key", filepath.Join(dir, "public", "node-key.pem"))
+	authority, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
+	secure = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: x509.NewCertPool()}
+	secure.RootCAs.AppendCertsFromPEM(authority)
+	return secure, err
 }
 
 // stored returns the initial contents of the nodes' stores, or nil if there are none. These are the unlimited policies,
@@ -191,9 +218,9 @@ func (o *Options) needs(p *prepared) identity.Needs {
 	return identity.Needs{Seed: p.config.People.Seed, Tenant: p.config.People.Tenants()}
 }
 
-func (p *prepared) aim(urls ...string) error {
+func (p *prepared) aim(secure *tls.Config, urls ...string) error {
 	for _, u := range urls {
-		t, err := socket.ParseTarget(u, nil)
+		t, err := socket.ParseTarget(u, secure)
 		if err != nil {
 			return err
 		}
@@ -227,7 +254,7 @@ func (o *Options) reachable(ctx context.Context) error {
 
 // reach prepares a test of running nodes: it checks their addresses, obtains tokens and tries one login.
 func (o *Options) reach(ctx context.Context, p *prepared) error {
-	if err := p.aim(o.Target...); err != nil {
+	if err := p.aim(nil, o.Target...); err != nil {
 		return fmt.Errorf("--target: %w", err)
 	}
 	p.config.Admins = o.Admin
@@ -246,20 +273,4 @@ func loopback(urls []string) bool {
 		t, err := socket.ParseTarget(u, nil)
 		return err != nil || !t.Loopback()
 	})
-}
-
-// perSource is the number of connections per source address and target. It leaves ports spare for recently closed
-// connections.
-const perSource = 10_000
-
-// sources returns the number of source addresses to use.
-func (o *Options) sources(n target.Need) int {
-	switch most := target.ThisMachine().Loopback; {
-	case !n.Loopback:
-		return 1
-	case o.Sources > 0:
-		return min(o.Sources, most)
-	default:
-		return min((n.Sockets-1)/(perSource*n.Targets)+1, most)
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -42,13 +43,14 @@ func (r *Run) Run(ctx context.Context, out io.Writer) error {
 
 // Options holds the flags shared by smoke and run.
 type Options struct {
-	Seed     *uint64       `help:"Override the scenario's seed, which gives different users and timing."`
-	Users    int           `help:"Override the number of users; rates, hot users' watchers and publishes in flight change in proportion."`
-	Scale    float64       `help:"Scale the test, such as 0.1 for a tenth of the users. An alternative to --users."`
-	Duration time.Duration `help:"Override the length of the load."`
-	Plain    bool          `help:"Print lines instead of a table, as when the output is not a terminal."`
-	Force    bool          `help:"Run even if this machine lacks memory, descriptors or ports."`
-	Sources  int           `help:"Source addresses, of 127.0.0.2 and following, where the targets are on loopback. Default: as many as are needed."`
+	Seed       *uint64       `help:"Override the scenario's seed, which gives different users and timing."`
+	Users      int           `help:"Override the number of users; rates, hot users' watchers and publishes in flight change in proportion."`
+	Scale      float64       `help:"Scale the test, such as 0.1 for a tenth of the users. An alternative to --users."`
+	Duration   time.Duration `help:"Override the length of the load."`
+	Plain      bool          `help:"Print lines instead of a table, as when the output is not a terminal."`
+	Force      bool          `help:"Run even if this machine lacks memory, descriptors or ports."`
+	Sources    int           `kong:"-"` // the number of loopback addresses, for programs that fill in Options themselves
+	SourceList []string      `name:"sources" placeholder:"ADDRESS" help:"Local addresses or prefixes to connect from, such as 10.0.0.5,10.0.1.0/28. A number takes so many of 127.0.0.2 and following. Default: on loopback, as many as are needed."`
 
 	Files  `embed:""`
 	Parts  `embed:"" group:"Several machines"`
@@ -56,6 +58,8 @@ type Options struct {
 	Remote `embed:"" group:"Nodes that run already"`
 
 	Hosting `embed:"" group:"Virtual users, with nodes that run already"`
+
+	addresses []netip.Addr // those of SourceList
 }
 
 // carryOut runs the named scenario from set-up to the report files.
@@ -81,7 +85,7 @@ func (o *Options) setUp(ctx context.Context, out io.Writer, name string) (*prepa
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(o.needsOwnNodes(s), o.readParts(s, time.Now())); err != nil {
+	if err := errors.Join(o.needsOwnNodes(s), o.readSources(), o.readParts(s, time.Now())); err != nil {
 		return nil, err
 	}
 	if err := o.reachable(ctx); err != nil {
@@ -120,7 +124,8 @@ func (o *Options) announce(out io.Writer, s *scenario.Scenario, people *populati
 
 // needsOwnNodes returns an error if the scenario needs something that --target or --floor cannot provide.
 func (o *Options) needsOwnNodes(s *scenario.Scenario) error {
-	if o.Floor && (s.Target.Nodes > 1 || s.Population.Virtual > 0 || s.Connect.SSE > 0 || len(o.Target) > 0) {
+	if o.Floor && (s.Target.Nodes > 1 || s.Population.Virtual > 0 || s.Connect.SSE > 0 || len(o.Target) > 0 ||
+		s.Population.Pages > 0 || s.Clients != scenario.Clients{}) {
 		return fmt.Errorf("--floor stands for a single node that takes sockets: %s wants more", s.Name)
 	}
 	var what string
@@ -129,6 +134,8 @@ func (o *Options) needsOwnNodes(s *scenario.Scenario) error {
 		return nil
 	case len(s.Faults) > 0:
 		what = "kills and pauses nodes"
+	case s.Population.Pages > 0:
+		what = "imports a directory (population.pages)"
 	case s.Policy.Unlimited:
 		what = "lifts the quotas of publishes (policy.unlimited)"
 	case s.Population.Stored > s.Population.Users && s.Population.Virtual == 0:
@@ -197,7 +204,7 @@ func (o *Options) need(s *scenario.Scenario, people *population.People) target.N
 		OwnNode: len(o.Target) == 0, Nodes: s.Target.Nodes, Loopback: len(o.Target) == 0 || loopback(o.Target), Targets: max(len(o.Target), 1),
 	}
 	_, everywhere := people.Whole().Pairs()
-	need.Sources, need.Elsewhere = o.sources(need), all(everywhere-pairs)
+	need.Sources, need.Elsewhere = max(len(o.sources(s, need)), 1), all(everywhere-pairs)
 	return need
 }
 

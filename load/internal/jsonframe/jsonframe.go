@@ -1,0 +1,165 @@
+// Package jsonframe converts between the JSON subprotocol and the protobuf frames with which the load tester works. It
+// covers only the frames and fields that the load tester uses.
+package jsonframe
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// request has its fields in the order in which the TypeScript SDK writes them, since a node has fast paths for that.
+type request struct {
+	Type           string    `json:"type"`
+	Seq            uint64    `json:"seq,omitempty"`
+	Token          string    `json:"token,omitempty"`
+	Endpoint       string    `json:"endpoint,omitempty"`
+	Device         string    `json:"device,omitempty"`
+	LazyAcks       bool      `json:"lazyAcks,omitempty"`
+	UnstoredList   bool      `json:"unstoredList,omitempty"`
+	Session        string    `json:"session,omitempty"`
+	Ack            uint64    `json:"ack,omitempty"`
+	Source         string    `json:"source,omitempty"`
+	Availability   string    `json:"availability,omitempty"`
+	Activity       string    `json:"activity,omitempty"`
+	Active         bool      `json:"active,omitempty"`
+	Add            *[]string `json:"add,omitempty"`
+	Replace        bool      `json:"replace,omitempty"`
+	Watch          string    `json:"watch,omitempty"`
+	Group          string    `json:"group,omitempty"`
+	Size           uint32    `json:"size,omitempty"`
+	Availabilities []string  `json:"availabilities,omitempty"`
+	ID             uint64    `json:"id,omitempty"`
+}
+
+// Encode returns a client's frame as JSON.
+func Encode(f *messages.ClientFrame) ([]byte, error) {
+	var r request
+	switch x := f.Frame.(type) {
+	case *messages.ClientFrame_Hello:
+		h := x.Hello
+		r = request{Type: "hello", Token: h.Token, Endpoint: h.Endpoint, Device: h.Device, Session: h.Session, Ack: h.Ack}
+		r.LazyAcks, r.UnstoredList = h.LazyAcks, h.UnstoredList
+	case *messages.ClientFrame_Publish:
+		r = request{Type: "publish", Source: x.Publish.Source, Availability: x.Publish.Availability, Activity: x.Publish.Activity}
+	case *messages.ClientFrame_Watch:
+		r = request{Type: "watch", Add: new(append([]string{}, x.Watch.Add...)), Replace: x.Watch.Replace}
+	case *messages.ClientFrame_WatchGroup:
+		g := x.WatchGroup
+		r = request{Type: "watchGroup", Watch: g.Watch, Group: g.Group, Size: g.Size, Availabilities: g.Availabilities}
+	case *messages.ClientFrame_Ack:
+		r = request{Type: "ack", Seq: x.Ack.Seq}
+	case *messages.ClientFrame_Activity:
+		r = request{Type: "activity", Active: x.Activity.Active}
+	case *messages.ClientFrame_Token:
+		r = request{Type: "token", Token: x.Token.Token}
+	case *messages.ClientFrame_Ping:
+		r = request{Type: "ping", Seq: x.Ping.Seq}
+	case *messages.ClientFrame_Bye:
+		r.Type = "bye"
+	default:
+		return nil, fmt.Errorf("jsonframe: cannot encode a %T", x)
+	}
+	r.ID = f.Id
+	return json.Marshal(&r)
+}
+
+type item struct{ User, Version, Availability, Activity string }
+
+type failure struct {
+	Code         string
+	RetryAfterMS int64
+}
+
+// frame has the fields of all of a node's frames.
+type frame struct {
+	Type    string
+	ID, Seq uint64
+	failure
+
+	Session, URL, Version        string
+	Resumed, LazyAcks            bool
+	Watching                     uint32
+	DelayMS                      int64
+	PingAfterMS, IdlePingAfterMS int64
+	Refused                      []string
+	Items                        []item
+
+	Watch                            string
+	Error                            *failure
+	Complete                         bool
+	Total, Matching, Offset, Pending uint32
+	Counts, Locations                map[string]uint32
+	Order                            []string
+	Members                          []struct{ Presence item }
+}
+
+// Decode parses a node's frame. One of an unknown type has no Frame.
+func Decode(message []byte) (*messages.ServerFrame, error) {
+	var in frame
+	err := json.Unmarshal(message, &in)
+	if err != nil {
+		return nil, err
+	}
+	f := &messages.ServerFrame{Id: in.ID}
+	switch in.Type {
+	case "welcome":
+		f.Frame = &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
+			Session: in.Session, Resumed: in.Resumed, Watching: in.Watching, LazyAcks: in.LazyAcks,
+			PingAfterMs: in.PingAfterMS, IdlePingAfterMs: in.IdlePingAfterMS,
+		}}
+	case "done":
+		done := &messages.Done{Refused: in.Refused}
+		if f.Frame = (&messages.ServerFrame_Done{Done: done}); in.Version != "" {
+			done.Version, err = parseVersion(in.Version)
+		}
+	case "error":
+		f.Frame = &messages.ServerFrame_Error{Error: in.proto()}
+	case "pong":
+		f.Frame = &messages.ServerFrame_Pong{Pong: &messages.Pong{}}
+	case "notice":
+		f.Frame = &messages.ServerFrame_Notice{Notice: &messages.Notice{Code: in.Code, Url: in.URL, DelayMs: in.DelayMS}}
+	case "group":
+		f.Frame = &messages.ServerFrame_Group{Group: in.group()}
+	case "batch":
+		batch := &messages.Batch{Seq: in.Seq, Items: make([]*messages.PresenceItem, len(in.Items))}
+		for i := 0; i < len(in.Items) && err == nil; i++ {
+			batch.Items[i] = in.Items[i].proto()
+			batch.Items[i].Version, err = parseVersion(in.Items[i].Version)
+		}
+		f.Frame = &messages.ServerFrame_Batch{Batch: batch}
+	}
+	return f, err
+}
+
+func parseVersion(text string) (uint64, error) {
+	v, err := presence.ParseVersion(text)
+	return uint64(v), err
+}
+
+func (it *item) proto() *messages.PresenceItem {
+	return &messages.PresenceItem{User: it.User, Availability: it.Availability, Activity: it.Activity}
+}
+
+func (e *failure) proto() *messages.Failure {
+	if e == nil {
+		return nil
+	}
+	return &messages.Failure{Code: e.Code, RetryAfterMs: e.RetryAfterMS}
+}
+
+func (in *frame) group() *messages.GroupView {
+	g := &messages.GroupView{
+		Watch: in.Watch, Error: in.Error.proto(), Complete: in.Complete, Total: in.Total, Matching: in.Matching, Offset: in.Offset,
+		Pending: in.Pending, Counts: in.Counts, Locations: in.Locations,
+	}
+	if in.Order != nil {
+		g.Order = &messages.GroupOrder{Users: in.Order}
+	}
+	for _, m := range in.Members {
+		g.Members = append(g.Members, &messages.GroupMember{Presence: m.Presence.proto()})
+	}
+	return g
+}

@@ -1,0 +1,101 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rollcall/load/internal/page"
+	"rollcall/load/measure"
+	"rollcall/load/socket"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// openPages gives each device that is an open page its watches of groups.
+func (r *Run) openPages() {
+	people := r.cfg.People
+	if people.Config.Pages == 0 {
+		return
+	}
+	r.company = page.NewCompany(r.cfg.Identity.Users()[:people.Config.Users], people.Config.Team)
+	for d := range r.clients {
+		if c := &r.clients[d]; people.Pages[c.user] {
+			c.page = r.company.Open(c.user)
+		}
+	}
+}
+
+// importDirectory gives the nodes the directory that the pages watch.
+func (r *Run) importDirectory(ctx context.Context) error {
+	switch {
+	case r.company == nil:
+		return nil
+	case len(r.cfg.Admins) == 0:
+		return errors.New("pages need the nodes' admin listener, to import a directory")
+	}
+	return r.company.Import(ctx, r.cfg.Admins[0])
+}
+
+// watchGroups sends a page's watches, which end with each connection. c.mu must be held.
+func (w *socketTransport) watchGroups() {
+	if w.client.page == nil {
+		return
+	}
+	for _, request := range w.client.page.Restart() {
+		w.send(&messages.ClientFrame{Id: groupID, Frame: &messages.ClientFrame_WatchGroup{WatchGroup: request}})
+	}
+}
+
+// onGroup handles a group's frame. An error ends the connection. c.mu must be held.
+func (c *client) onGroup(f *messages.GroupView, now time.Time) error {
+	if f.Error != nil {
+		return &messages.Error{Code: f.Error.Code, RetryAfter: time.Duration(f.Error.RetryAfterMs) * time.Millisecond}
+	}
+	if c.page == nil {
+		return socket.ErrFrame
+	}
+	err := c.page.Apply(f, func(user int32, s page.State) { c.onMember(user, s, now) })
+	if err != nil {
+		return fmt.Errorf("%w: %w", socket.ErrFrame, err)
+	}
+	if c.stage == watching && c.informed() {
+		c.arrived(now)
+	}
+	return nil
+}
+
+// onMember records that a member of a window has changed. Windows have no versions, so the change is attributed to the
+// member's last publish if it shows that state.
+func (c *client) onMember(user int32, s page.State, now time.Time) {
+	r := c.run
+	if p := r.desktop(user).sent.Load(); p != nil && s == publishedState(p) {
+		r.recorder.Add(measure.Delivered, 1)
+		r.recorder.Record(measure.Received, c.index, now.Sub(p.Due))
+		return
+	}
+	r.recorder.Add(measure.Other, 1)
+}
+
+// publishedState returns the state that p causes, which is Offline for nil.
+func publishedState(p *measure.Publish) page.State {
+	if p == nil {
+		return page.State{Availability: presence.Offline, Activity: presence.ActOffline}
+	}
+	return page.StateOf(p.State.Availability(), p.State.Activity())
+}
+
+// wrongViews counts the watches of groups whose counts or window differ from everybody's last publish.
+func (r *Run) wrongViews() (n int) {
+	if r.company == nil {
+		return 0
+	}
+	truth := r.company.Truth(func(user int32) page.State { return publishedState(r.desktop(user).sent.Load()) })
+	r.eachClient(func(c *client) {
+		if c.page != nil && c.stage != absent {
+			n += truth.Wrong(c.page)
+		}
+	})
+	return n
+}

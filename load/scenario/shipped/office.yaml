@@ -1,0 +1,27 @@
+# The load that Rollcall's own clients make. Half of the people have the page open, and the others an app that watches 50.
+name: office
+about: 5,000 people with pages and apps over TLS change twelve times an hour
+duration: 60s
+settle: 20s
+population:
+  users: 5000
+  team: 25
+  contacts: {median: 50, sigma: 0, most: 50}
+  pages: 0.5
+  mobile: 0.2
+clients: {json: 0.8, pings: true, tls: true, unstored_lists: true}
+target: {default_limits: true}
+connect: {over: 40s}
+activity: {kind: rate, rate: 16.7, input_every: 4m}
+objectives:
+  - lost == 0
+  - reordered == 0
+  - duplicated == 0
+  - denied == 0
+  - disconnected == 0
+  - false_offline == 0
+  - unanswered == 0
+  - unsent == 0
+  - bystanders.p99 <= 200ms
+  # A page gets changes at most once a second.
+  - received.p99 <= 2s
