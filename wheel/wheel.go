@@ -53,9 +53,6 @@ type Wheel struct {
 	now     time.Time // time of the latest Advance
 	elapsed int64     // nanoseconds from the wheel's start to now
 	armed   int
-	resting int64 // the goroutine sleeps through the slots before this tick; 0 if it does not
-
-	wake chan struct{} // ends the goroutine's rest
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -74,7 +71,7 @@ func New(tick time.Duration, slots int) *Wheel {
 	for n < slots {
 		n *= 2
 	}
-	return &Wheel{tick: int64(tick), slots: make([]*Timer, n), now: time.Now(), wake: make(chan struct{}, 1)}
+	return &Wheel{tick: int64(tick), slots: make([]*Timer, n), now: time.Now()}
 }
 
 // Schedule arms t to fire at the given time, replacing any earlier schedule. A time in the past fires on the next tick.
@@ -90,13 +87,6 @@ func (w *Wheel) Schedule(t *Timer, at time.Time) {
 	wait := max(int64(at.Sub(w.now)), 1) // at least 1 ns, so that a timer armed by Fire waits for the next tick
 	t.at = w.elapsed + min(wait, math.MaxInt64-w.elapsed)
 	t.push(w.slot(t.at / w.tick))
-	if t.at/w.tick < w.resting {
-		w.resting = 0
-		select {
-		case w.wake <- struct{}{}:
-		default: // a signal is already pending
-		}
-	}
 }
 
 // Stop disarms t and reports whether that prevented it from firing. It returns false if t was not armed, has fired or
@@ -234,44 +224,19 @@ func (w *Wheel) Close() {
 	w.done.Wait()
 }
 
-// run advances the wheel at multiples of its tick, but sleeps through those at which no timer can be due.
 func (w *Wheel) run(ctx context.Context, now func() time.Time) {
-	tick, begun := time.Duration(w.tick), time.Now()
-	timer := time.NewTimer(tick)
-	defer timer.Stop()
+	ticker := time.NewTicker(time.Duration(w.tick))
+	defer ticker.Stop()
 	for {
-		skip := 0
 		select {
 		case <-ctx.Done():
 			return
-		case <-w.wake:
-		case <-timer.C:
-			if ctx.Err() != nil {
-				return
+		case <-ticker.C:
+			if ctx.Err() == nil {
+				w.Advance(now())
 			}
-			w.Advance(now())
-			skip = w.rest()
 		}
-		timer.Reset(time.Duration(skip+1)*tick - time.Since(begun)%tick)
 	}
-}
-
-// longestRest is the greatest number of ticks that the goroutine skips.
-const longestRest = 64
-
-// rest returns the number of ticks that can be skipped, and has Schedule end the rest for an earlier timer.
-func (w *Wheel) rest() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	current, empty := w.elapsed/w.tick, int64(0)
-	for empty <= longestRest && *w.slot(current + empty) == nil {
-		empty++
-	}
-	if w.resting = 0; empty < 2 {
-		return 0
-	}
-	w.resting = current + empty - 1
-	return int(empty - 1)
 }
 
 // Jitter returns d changed by up to 20 % in either direction, so that timers started together drift apart. The result

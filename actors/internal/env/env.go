@@ -162,7 +162,7 @@ func WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 const (
-	stallBeat = 200 * time.Millisecond
+	stallBeat = 100 * time.Millisecond
 	// StallTime is the gap between two firings of the Stalls timer that counts as a stall: the process was stopped or
 	// starved of CPU, and other nodes may have taken over its users.
 	StallTime = time.Second
