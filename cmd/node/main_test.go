@@ -9,12 +9,19 @@ import (
 	"go.uber.org/goleak"
 
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
 )
 
 func TestMain(m *testing.M) {
 	// The tests mostly wait for nodes, so more of them can run at once than there are cores. The command line overrides this.
 	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
+	}
+	// With an empty cache the build takes minutes, which must not count against the deadline of a test.
+	if flag.Parse(); !testing.Short() {
+		if _, err := nodetest.Program(); err != nil {
+			panic(err)
+		}
 	}
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).readLoop"),  // the idle connections
