@@ -3482,6 +3482,214 @@ func (x *TicketHolder) GetClaimed() bool {
 	return false
 }
 
+// Renewals combines a gateway's Renewal messages to the users of one node.
+type Renewals struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Gateway       string                 `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`
+	Renewals      []*Renewal             `protobuf:"bytes,2,rep,name=renewals,proto3" json:"renewals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Renewals) Reset() {
+	*x = Renewals{}
+	mi := &file_node_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Renewals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Renewals) ProtoMessage() {}
+
+func (x *Renewals) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Renewals.ProtoReflect.Descriptor instead.
+func (*Renewals) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *Renewals) GetGateway() string {
+	if x != nil {
+		return x.Gateway
+	}
+	return ""
+}
+
+func (x *Renewals) GetRenewals() []*Renewal {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
+// Renewal extends the lease of a device about which the owner already knows everything else. Otherwise the owner
+// answers with RenewInFull.
+type Renewal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`                                // only in Renewals
+	Gateway       string                 `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"`                          // not in Renewals
+	Endpoint      string                 `protobuf:"bytes,3,opt,name=endpoint,proto3" json:"endpoint,omitempty"`                        // the client's id
+	Attached      int64                  `protobuf:"varint,4,opt,name=attached,proto3" json:"attached,omitempty"`                       // start of the connection, in Unix ms
+	Expires       int64                  `protobuf:"varint,5,opt,name=expires,proto3" json:"expires,omitempty"`                         // in Unix ms
+	LastActive    int64                  `protobuf:"varint,6,opt,name=last_active,json=lastActive,proto3" json:"last_active,omitempty"` // in Unix ms; 0 if unknown
+	Known         uint64                 `protobuf:"fixed64,7,opt,name=known,proto3" json:"known,omitempty"`                            // with known_node, the stamp of the session as the endpoint knows it
+	KnownNode     uint64                 `protobuf:"fixed64,8,opt,name=known_node,json=knownNode,proto3" json:"known_node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Renewal) Reset() {
+	*x = Renewal{}
+	mi := &file_node_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Renewal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Renewal) ProtoMessage() {}
+
+func (x *Renewal) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Renewal.ProtoReflect.Descriptor instead.
+func (*Renewal) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *Renewal) GetUser() *User {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
+func (x *Renewal) GetGateway() string {
+	if x != nil {
+		return x.Gateway
+	}
+	return ""
+}
+
+func (x *Renewal) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
+func (x *Renewal) GetAttached() int64 {
+	if x != nil {
+		return x.Attached
+	}
+	return 0
+}
+
+func (x *Renewal) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
+}
+
+func (x *Renewal) GetLastActive() int64 {
+	if x != nil {
+		return x.LastActive
+	}
+	return 0
+}
+
+func (x *Renewal) GetKnown() uint64 {
+	if x != nil {
+		return x.Known
+	}
+	return 0
+}
+
+func (x *Renewal) GetKnownNode() uint64 {
+	if x != nil {
+		return x.KnownNode
+	}
+	return 0
+}
+
+// RenewInFull asks an endpoint to repeat a Renewal as a Publish.
+type RenewInFull struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"` // the client's id
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewInFull) Reset() {
+	*x = RenewInFull{}
+	mi := &file_node_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewInFull) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewInFull) ProtoMessage() {}
+
+func (x *RenewInFull) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewInFull.ProtoReflect.Descriptor instead.
+func (*RenewInFull) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *RenewInFull) GetUser() *User {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
+func (x *RenewInFull) GetEndpoint() string {
+	if x != nil {
+		return x.Endpoint
+	}
+	return ""
+}
+
 // Superseded tells a gateway that an endpoint has connected elsewhere.
 type Superseded struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3494,7 +3702,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_node_proto_msgTypes[50]
+	mi := &file_node_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3506,7 +3714,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[50]
+	mi := &file_node_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3519,7 +3727,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{50}
+	return file_node_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Superseded) GetUser() *User {
@@ -3816,7 +4024,24 @@ const file_node_proto_rawDesc = "" +
 	"\x10OPERATION_REVOKE\x10\x04\"D\n" +
 	"\fTicketHolder\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\fR\bidentity\x12\x18\n" +
-	"\aclaimed\x18\x02 \x01(\bR\aclaimed\"k\n" +
+	"\aclaimed\x18\x02 \x01(\bR\aclaimed\"V\n" +
+	"\bRenewals\x12\x18\n" +
+	"\agateway\x18\x01 \x01(\tR\agateway\x120\n" +
+	"\brenewals\x18\x02 \x03(\v2\x14.rollcall.v1.RenewalR\brenewals\"\xf2\x01\n" +
+	"\aRenewal\x12%\n" +
+	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x18\n" +
+	"\agateway\x18\x02 \x01(\tR\agateway\x12\x1a\n" +
+	"\bendpoint\x18\x03 \x01(\tR\bendpoint\x12\x1a\n" +
+	"\battached\x18\x04 \x01(\x03R\battached\x12\x18\n" +
+	"\aexpires\x18\x05 \x01(\x03R\aexpires\x12\x1f\n" +
+	"\vlast_active\x18\x06 \x01(\x03R\n" +
+	"lastActive\x12\x14\n" +
+	"\x05known\x18\a \x01(\x06R\x05known\x12\x1d\n" +
+	"\n" +
+	"known_node\x18\b \x01(\x06R\tknownNode\"P\n" +
+	"\vRenewInFull\x12%\n" +
+	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\"k\n" +
 	"\n" +
 	"Superseded\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
@@ -3836,7 +4061,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_node_proto_goTypes = []any{
 	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
 	(*Status)(nil),              // 1: rollcall.v1.Status
@@ -3889,75 +4114,81 @@ var file_node_proto_goTypes = []any{
 	(*EndpointAcked)(nil),       // 48: rollcall.v1.EndpointAcked
 	(*TicketUse)(nil),           // 49: rollcall.v1.TicketUse
 	(*TicketHolder)(nil),        // 50: rollcall.v1.TicketHolder
-	(*Superseded)(nil),          // 51: rollcall.v1.Superseded
-	(*Element)(nil),             // 52: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 53: rollcall.v1.WriteStamp
-	(*State)(nil),               // 54: rollcall.v1.State
-	(*User)(nil),                // 55: rollcall.v1.User
-	(*UserRun)(nil),             // 56: rollcall.v1.UserRun
-	(*Policy)(nil),              // 57: rollcall.v1.Policy
-	(*Ending)(nil),              // 58: rollcall.v1.Ending
+	(*Renewals)(nil),            // 51: rollcall.v1.Renewals
+	(*Renewal)(nil),             // 52: rollcall.v1.Renewal
+	(*RenewInFull)(nil),         // 53: rollcall.v1.RenewInFull
+	(*Superseded)(nil),          // 54: rollcall.v1.Superseded
+	(*Element)(nil),             // 55: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 56: rollcall.v1.WriteStamp
+	(*State)(nil),               // 57: rollcall.v1.State
+	(*User)(nil),                // 58: rollcall.v1.User
+	(*UserRun)(nil),             // 59: rollcall.v1.UserRun
+	(*Policy)(nil),              // 60: rollcall.v1.Policy
+	(*Ending)(nil),              // 61: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
-	52, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	55, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	53, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	56, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 3: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	54, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	55, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	57, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	58, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
 	1,  // 6: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	55, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	54, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	56, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	56, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	53, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	58, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	57, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	59, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	59, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	56, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 12: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	56, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	56, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	52, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	53, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	53, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	59, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	59, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	55, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	56, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	56, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 18: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	52, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	55, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	55, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	55, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	55, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	58, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	58, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	58, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
 	16, // 23: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	55, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	58, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
 	1,  // 25: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	56, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	57, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	53, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	59, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	60, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	56, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 29: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	57, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	55, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	60, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	58, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
 	24, // 32: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
 	23, // 33: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
 	24, // 34: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	52, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	54, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	55, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	57, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
 	34, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
 	14, // 38: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
-	58, // 39: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	61, // 39: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
 	1,  // 40: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	57, // 41: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	60, // 41: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
 	1,  // 42: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	55, // 43: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	56, // 44: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	56, // 45: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	53, // 46: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	58, // 43: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	59, // 44: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	59, // 45: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	56, // 46: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 47: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	55, // 48: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	55, // 49: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	58, // 48: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	58, // 49: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
 	3,  // 50: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	55, // 51: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	58, // 51: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
 	0,  // 52: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	55, // 53: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	52, // 53: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
+	58, // 54: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
+	58, // 55: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
+	58, // 56: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	57, // [57:57] is the sub-list for method output_type
+	57, // [57:57] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3972,7 +4203,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   51,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -70,7 +70,7 @@ func (e *endpoint) onAttach(m *attach) {
 	e.client.openedAt, e.client.device, e.session.returning = m.Opened.UnixMilli(), m.Device, m.Session != ""
 	e.openedAt.Store(e.client.openedAt)
 	e.connected.Store(true)
-	e.client.checkAt, e.session.renewAt = now.Add(firstBeat(e.number)), time.Time{}
+	e.client.checkAt, e.session.renewAt = now.Add(firstBeat(e.number)), now
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}
 	e.limits = e.limitsFor(m.LazyAcks)
 	resumed := e.resumes(m.Session, m.Ack)

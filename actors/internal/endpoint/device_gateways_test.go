@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
@@ -180,14 +178,14 @@ func TestStallExtendsLeasesOfConnectedDevices(t *testing.T) {
 	testkit.Slow(t)
 	InNetwork(t, func(t *testing.T, n *Network) {
 		nodes, u, d := n.Calling()
+		for _, node := range nodes {
+			node.Self.Protocol = env.RenewalProtocol
+		}
+		n.Members("n1", "n2", "n3")
 		d.Forget()
 		lost := 0
 		n.Losing(func(_, _ string, e *messages.Envelope) bool {
-			renews := slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool {
-				var p messages.Publish
-				return r.Type == "rollcall.v1.Publish" && proto.Unmarshal(r.Body, &p) == nil &&
-					!slices.ContainsFunc(p.Mutations, func(m *messages.Mutation) bool { return presence.Op(m.Op) != presence.Lease })
-			})
+			renews := slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.Renewals" })
 			if renews {
 				lost++
 			}

@@ -186,6 +186,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.client.onSilence(m)
 	case sleep:
 		e.client.onSleep(m)
+	case renewInFull:
+		e.session.onRenewInFull()
 	case sessionEnded:
 		e.session.onEnded()
 	case supersededElsewhere:

@@ -323,12 +323,17 @@ func (g *Gateway) onEndpointPublish(m *messages.EndpointPublish, reply func(prot
 
 // onSuperseded handles an owner's notice that an endpoint's client has connected to another gateway.
 func (g *Gateway) onSuperseded(_ string, m *messages.Superseded, _ func(proto.Message)) {
-	u, err := messages.ToUser(m.User)
+	g.postTo(m.User, m.Endpoint, supersededElsewhere{m.Attached})
+}
+
+// postTo posts a message to the endpoint that an owner has named, if it still exists.
+func (g *Gateway) postTo(user *messages.User, id string, msg any) {
+	u, err := messages.ToUser(user)
 	if err != nil {
 		g.Metrics.Dropped.Inc()
 		return
 	}
-	if e := g.endpoints.keyed(EndpointKey{User: u, ID: m.Endpoint}); e != nil {
-		e.mailbox.PostOwn(supersededElsewhere{m.Attached})
+	if e := g.endpoints.keyed(EndpointKey{User: u, ID: id}); e != nil {
+		e.mailbox.PostOwn(msg)
 	}
 }

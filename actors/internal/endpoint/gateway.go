@@ -41,6 +41,7 @@ type Gateway struct {
 	endpoints  endpoints
 	watched    watchedUsers
 	pings      pings
+	renewals   renewals
 	reregister reregistration
 	pacer      registrationPacer
 }
@@ -60,8 +61,10 @@ func NewGateway(c Config) *Gateway {
 	g.Observer.gw, g.Observer.wake = g, make(chan struct{}, 1)
 	g.watched.init()
 	g.pings.start(c.Env)
+	g.renewals.env, g.renewals.timer.Target = c.Env, &g.renewals
 	g.pacer.start(c.Env, c.Admission.BackgroundGate(MinRegistrationRate))
 	cluster.Handle(c.Node, g.onSuperseded)
+	cluster.Handle(c.Node, g.onRenewInFull)
 	cluster.HandleAll(c.Node, g.onForwarded, &messages.FindEndpoint{}, &messages.EndpointAck{}, &messages.EndpointWatch{}, &messages.EndpointPublish{})
 	return g
 }

@@ -49,11 +49,16 @@ func (c *connection) check(now time.Time) {
 		c.checkAt = now.Add(AskAfter)
 	}
 	if e.session.alive && !c.absent() && !now.Before(e.session.renewAt) {
+		urgent, until := e.session.renewAt.IsZero(), heard.Add(env.LeaseTime+PingEvery)
 		e.session.renewAt = now.Add(env.RenewLeaseEvery - SilentCheckEvery)
 		if e.gw.HasMemberBefore(env.AfterFirstRelease) { // owners of release 0.1.0 expect a renewal every 30 s
 			e.session.renewAt = now
 		}
-		e.session.lease(heard.Add(env.LeaseTime + PingEvery))
+		if urgent {
+			e.session.lease(until)
+		} else {
+			e.session.renew(until, now)
+		}
 	}
 	if now.Unix() >= e.watches.renewAt {
 		e.watches.renew(now)

@@ -21,7 +21,7 @@ type deviceSession struct {
 	returning bool              // the client has reconnected and has not reported user activity since
 	last      *publishedSession // the latest change of the session; nil if it was not published through this endpoint
 	lastUsed  int64             // when the device was last used, in unix ms; 0 if unknown
-	renewAt   time.Time         // when the next lease renewal is due
+	renewAt   time.Time         // when the next lease renewal is due; zero if the owner may be about to end the session
 	queue     publishes
 }
 

@@ -53,6 +53,9 @@ const AfterFirstRelease = 3
 // acknowledgements, device publishes and tickets. An older member drops them without an answer.
 const ForwardProtocol = 6
 
+// RenewalProtocol is the first version of the protocol between nodes that has messages.Renewal.
+const RenewalProtocol = 9
+
 // Env is one node's set of shared services. Its fields do not change once the node has started.
 type Env struct {
 	Node     *cluster.Node

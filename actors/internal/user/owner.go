@@ -61,6 +61,7 @@ type Owner struct {
 func NewOwner(c Config) *Owner {
 	o := &Owner{Config: c, gateways: gateways{env: c.Env, local: c.Local}}
 	cluster.Handle(c.Node, o.onRegisters)
+	cluster.Handle(c.Node, o.onRenewals)
 	cluster.Handle(c.Node, o.onInterestDigest)
 	cluster.Handle(c.Node, o.onInterestReset)
 	return o

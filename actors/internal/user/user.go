@@ -120,6 +120,8 @@ func (u *user) whenLoaded(ctx actor.Context) {
 		u.onPublish(ctx, m)
 	case *messages.Publish:
 		u.onRemotePublish(ctx, m)
+	case *messages.Renewal:
+		u.onRenewal(m)
 	case commitDone:
 		u.onCommitted(ctx, m)
 	case *messages.Register:

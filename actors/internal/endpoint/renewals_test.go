@@ -1,0 +1,84 @@
+package endpoint_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/env"
+	"rollcall/internal/testkit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+func TestRenewalsCrossNodesInBatchesUnlessAMemberIsOlder(t *testing.T) {
+	testkit.Slow(t)
+	const devices = 300
+	for _, protocol := range []uint32{env.RenewalProtocol - 1, env.RenewalProtocol} {
+		InNetwork(t, func(t *testing.T, n *Network) {
+			nodes := n.StartSpeaking(2, protocol)
+			watcher := nodes[1].Connect(Bob, "desk")
+			var u presence.UserID
+			for i := range devices {
+				u = n.UserOn("n2", fmt.Sprint("user", i, "-"))
+				nodes[0].Connect(u, "desk").PublishSession(1, presence.Busy, presence.ActInACall)
+			}
+			watcher.Add(u)
+			Wait(time.Second)
+			watcher.Forget()
+			publishes, _ := n.CountSent("Publish")
+			Wait(3 * env.LeaseTime)
+			watcher.NeverSaw(presence.Offline)
+			if sent := publishes.Load(); protocol == env.RenewalProtocol && sent > 0 || protocol < env.RenewalProtocol && sent < 4*devices {
+				t.Errorf("protocol %d: %d renewals were requests", protocol, sent)
+			}
+		})
+	}
+}
+
+// renewing returns the device of a user whom another node owns, its watcher, and the device's first renewal.
+func renewing(n *Network) (nodes []*PeerNode, u presence.UserID, d, watcher *Device, renewal *messages.Renewals) {
+	nodes, u = n.StartSpeaking(2, env.RenewalProtocol), n.UserOn("n2", "user")
+	d, watcher = nodes[0].Connect(u, "desk"), nodes[1].Connect(Bob, "desk")
+	d.PublishSession(1, presence.Busy, presence.ActInACall)
+	watcher.Add(u)
+	first := make(chan *messages.Renewals, 1)
+	n.Losing(func(_, _ string, e *messages.Envelope) bool {
+		for _, r := range e.Routed {
+			if m := new(messages.Renewals); r.Type == "rollcall.v1.Renewals" && len(first) == 0 && m.UnmarshalVT(r.Body) == nil {
+				first <- m
+			}
+		}
+		return false
+	})
+	Wait(env.RenewLeaseEvery)
+	return nodes, u, d, watcher, <-first
+}
+
+func TestLateRenewalDoesNotKeepADeviceThatHasLeft(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes, u, d, watcher, late := renewing(n)
+		d.Link.Closed()
+		Wait(time.Second)
+		testkit.Must(t, nodes[0].Cluster().TellNode("n2", late))
+		Wait(presence.DefaultPolicy(Home).Grace)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
+	})
+}
+
+func TestRenewalRestoresASessionThatTheOwnerHasEnded(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(_ *testing.T, n *Network) {
+		_, u, _, watcher, _ := renewing(n)
+		n.Losing(func(_, _ string, e *messages.Envelope) bool {
+			return len(e.Routed) > 0 && e.Routed[0].Type == "rollcall.v1.Renewals"
+		})
+		Wait(2 * env.LeaseTime)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
+		n.Losing(nil)
+		Wait(env.RenewLeaseEvery + 2*time.Second)
+		watcher.Wants(u, presence.Busy, presence.ActInACall)
+	})
+}
