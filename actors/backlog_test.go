@@ -10,6 +10,7 @@ import (
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/admission"
+	"rollcall/actors/internal/backlog"
 	"rollcall/actors/internal/user"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -138,3 +139,20 @@ func TestConnectionsWithoutHelloDelayLoginsOnlyBriefly(t *testing.T) {
 		}
 	})
 }
+
+// A probe fails at once when the queue to a member is full, which must not look like an idle cluster.
+func TestFailedProbeCountsAsABacklog(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		node := n.Measuring()[0]
+		node.Cluster().Connect(fullLinks{})
+		if delay := node.Backlog(t.Context()); delay <= backlog.Foreground {
+			t.Errorf("the backlog is %s", delay)
+		}
+	})
+}
+
+type fullLinks struct{}
+
+func (fullLinks) Send(string, *messages.Routed) error   { return messages.ErrOverloaded }
+func (fullLinks) Return(string, *messages.Routed) error { return messages.ErrOverloaded }
+func (fullLinks) Notify(string, *messages.Notify) error { return messages.ErrOverloaded }

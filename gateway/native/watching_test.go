@@ -89,6 +89,22 @@ func acknowledged(t *testing.T, n *clocked) float64 {
 	return 0
 }
 
+func TestPingAcknowledges(t *testing.T) {
+	n := startClocked(t, front.Limits{})
+	c := connect(t, n.Node, "bob", "desk")
+	c.send(map[string]any{"type": "watch", "add": []string{gatewaytest.MRI(t, "alice")}})
+	await := func(kind string) (m message) { // unlike c.until, it does not acknowledge
+		for m.Type != kind {
+			m = c.next()
+		}
+		return m
+	}
+	batch, before := await("batch"), acknowledged(t, n)
+	c.send(map[string]any{"type": "ping", "seq": batch.Seq})
+	await("pong")
+	testkit.Eventually(t, "the state is acknowledged", func() bool { return acknowledged(t, n) == before+1 })
+}
+
 func TestStreamsWithoutAnEndpointLeaveNothing(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token := n.User(t, "bob")

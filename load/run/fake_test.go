@@ -35,9 +35,12 @@ type fakeNode struct {
 	kept []string
 	// welcomed is called for each connection after its welcome.
 	welcomed func(p *peer)
-	active   map[string]bool      // users who have reported input
-	renewed  []string             // the tokens received in renewals
-	left     map[string]time.Time // when a user's last connection ended
+	// pingAfterMs is announced in the welcome, and pinged decides whether a ping gets a pong.
+	pingAfterMs int64
+	pinged      func(*messages.Ping) bool
+	active      map[string]bool      // users who have reported input
+	renewed     []string             // the tokens received in renewals
+	left        map[string]time.Time // when a user's last connection ended
 }
 
 // peer is a connection; its fields are guarded by the node's mu.
@@ -91,10 +94,14 @@ func (n *fakeNode) handle(p *peer, f *messages.ClientFrame) {
 		p.user = x.Hello.Token // the test's tokens are the users' names
 		n.peers[p] = true
 		n.send(p, &messages.ServerFrame{Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
-			Session: "s-" + p.user + x.Hello.Endpoint, Watching: uint32(len(n.kept)),
+			Session: "s-" + p.user + x.Hello.Endpoint, Watching: uint32(len(n.kept)), PingAfterMs: n.pingAfterMs, LazyAcks: n.pingAfterMs > 0,
 		}}})
 		if n.welcomed != nil {
 			n.welcomed(p)
+		}
+	case *messages.ClientFrame_Ping:
+		if n.pinged(x.Ping) {
+			n.send(p, &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})
 		}
 	case *messages.ClientFrame_Activity:
 		n.active[p.user] = x.Activity.Active

@@ -43,6 +43,7 @@ func rights() []row {
 		{"GET /v1/openapi.json", "", anybody}, {"GET /v1/frames.schema.json", "", anybody},
 		{"GET /v1/stream", "", anybody}, // the token is in the first frame
 		{"GET /v1/events?endpoint=e", "", watchers + "admin foreign"},
+		{"GET /v1/events?group=*", "", "user read admin foreign"},
 		{"POST /v1/ticket", "", watchers + "admin foreign"},
 		{"POST /v1/watch", `{"url":"/trouter/none"}`, watchers + "admin foreign"},
 		{"POST /trouter/none", `{}`, watchers + "admin foreign"},

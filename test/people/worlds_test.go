@@ -98,6 +98,21 @@ func (s socket) watch() string {
 	return statesOfAda(frames) + regexp.MustCompile(`.*"complete":true.*`).FindString(s.until(`"complete":true`))
 }
 
+// groupEvent returns the first event of an event stream that watches everybody.
+func (w *world) groupEvent(token string) string {
+	stream := w.events("/v1/events?group=*&size=9", token)
+	for timeout := time.After(testkit.MaxWait); ; {
+		select {
+		case line := <-stream.next:
+			if strings.Contains(line, `"complete":true`) {
+				return line
+			}
+		case <-timeout:
+			w.t.Fatal("no event of the group")
+		}
+	}
+}
+
 var stateOfAda = regexp.MustCompile(`\{"user":"` + mri(1) + `","version"(?:[^{}]|\{[^{}]*\})*\}`)
 
 func statesOfAda(frames string) string {
@@ -192,6 +207,7 @@ func observe(t *testing.T, s secret, holds bool) map[string]string {
 	w.later()
 	for _, name := range []string{"user", "read"} {
 		seen[name+": the frames afterwards"] = w.dial(callers[name]).watch()
+		seen[name+": the event of a group"] = w.groupEvent(callers[name]) // the socket has loaded the group, so nobody is pending
 	}
 	for name, text := range seen {
 		if strings.Contains(name, "GET /v1/me/keys") { // keys of the same second come in the order of their random ids

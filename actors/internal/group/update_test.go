@@ -7,6 +7,7 @@ import (
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/group"
+	"rollcall/internal/base/machine"
 	"rollcall/internal/directory/groupcount"
 )
 
@@ -75,4 +76,14 @@ func TestEachOfManyViewersGetsOneWriteForAChange(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The limits must not be reached before that of sockets, even if each socket is a page.
+func TestLimitsHoldAPageForEachSocket(t *testing.T) {
+	const rowsOfAPage = 18*8 + 24 // its watches, and the window of one
+	for _, memory := range []int64{1 << 30, 4 << 30, 256 << 30} {
+		if rows, sockets := group.LimitsFor(memory).Rows, machine.Sockets(memory); rows < int64(sockets)*rowsOfAPage {
+			t.Errorf("with %d GiB: %d rows for %d sockets", memory>>30, rows, sockets)
+		}
+	}
 }

@@ -335,3 +335,22 @@ func TestRunEndsWhenANodeDies(t *testing.T) {
 		t.Errorf("%s after the load began, %v:\n%s", took, out.err, out)
 	}
 }
+
+func TestSmallOfficeHasRightCountsAndWindows(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	out, err := loadtest(t, "run", "--no-fsync", "--report=", scenarioFile(t, `
+name: small-office
+duration: 7s
+settle: 30s
+population: {users: 60, team: 3, pages: 0.5, mobile: 0.3, contacts: {median: 5, sigma: 0, most: 5}}
+clients: {json: 0.5, pings: true, tls: true, unstored_lists: true}
+target: {default_limits: true}
+connect: {over: 500ms}
+activity: {kind: rate, rate: 10}
+objectives: [lost == 0, reordered == 0, denied == 0, unanswered == 0, delivered > 200]
+`))
+	if err != nil {
+		t.Fatal(err, out)
+	}
+}
