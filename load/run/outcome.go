@@ -209,11 +209,13 @@ func (r *Run) note(o *report.Outcome) {
 	}
 }
 
-// gatewayNote returns a remark that the load tester's figures include its embedded gateway, or "" if it has none.
+// gatewayNote returns a remark on the virtual endpoints and their gateway, or "" if there are none.
 func gatewayNote(o *report.Outcome) string {
-	if o.Population.Endpoints == 0 {
+	p := o.Population
+	if p.Endpoints == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" That is with its gateway, the node that hosts %d virtual endpoints; the nodes' own figures are without it.",
-		o.Population.Endpoints)
+	return fmt.Sprintf(" That is with its gateway, the node that hosts %d virtual endpoints; the nodes' own figures are without it. "+
+		"Only %d devices have real sockets. The virtual ones bypass sockets, encoding, TLS, tokens, pings and the limits of connections.",
+		p.Endpoints, p.Devices-p.Endpoints)
 }

@@ -171,7 +171,9 @@ func New(cfg Config) *Run {
 	r.dials = make(chan *client, 2*len(r.clients))
 	r.acks = make(chan *client, len(r.clients))
 	r.renewals = make(chan *socketTransport, len(r.clients))
-	r.posts = make(chan post, 4*len(r.clients)) // a watch, a publish and two acknowledgements per device
+	if cfg.Scenario.Connect.SSE > 0 {
+		r.posts = make(chan post, 4*len(r.clients)) // a watch, a publish and two acknowledgements per device
+	}
 	r.retries = make(chan *retry, len(r.clients))
 	r.pingers = make(chan *pinger, len(r.clients))
 	if n := cfg.Scenario.Connect.InFlight; n > 0 {

@@ -25,7 +25,7 @@ type virtualTransport struct {
 func dialVirtual(ctx context.Context, c *client) {
 	r := c.run
 	h := &virtualTransport{client: c}
-	hello := virtual.Hello{User: c.user, Endpoint: c.endpoint(), Device: kinds[c.device().Kind]}
+	hello := virtual.Hello{User: c.user, Endpoint: c.endpoint(), Device: kinds[c.device().Kind], UnstoredList: r.cfg.Scenario.Clients.UnstoredLists}
 	c.mu.Lock()
 	wanted := c.stage == dialling
 	if wanted {

@@ -34,19 +34,19 @@ type Machine struct {
 }
 
 // Resident memory in bytes, measured and rounded up. Names that end in Here apply to the load tester, and those in Node
-// to a node. Resident memory is about twice the heap, or three times in a load tester with virtual endpoints.
+// to a node. Resident memory is about twice the heap.
 const (
 	perSocketHere    = 24 << 10
 	perPairHere      = 16
 	perPairElsewhere = 12  // a watch of another machine's user: every part of a test generates all watch lists
 	perStoredHere    = 320 // the IDs of a user who never logs in
 	perUserHere      = 1 << 10
-	perHostedHere    = 8 << 10 // a virtual endpoint: its actor and its simulated device
-	perHostedPair    = 160     // one watch of a virtual endpoint
+	perHostedHere    = 6 << 10 // a virtual endpoint: its actor and its simulated device
+	perHostedPair    = 48      // one watch of a virtual endpoint
 	base             = 96 << 20
 	perSocketNode    = 28 << 10
 	perPairNode      = 320 // the subscription, the stored watch list and the endpoint's copy
-	perHostedNode    = 100 // a virtual endpoint's watch; the endpoint's copy is in the load tester
+	perHostedNode    = 64  // a virtual endpoint's watch; the endpoint's copy is in the load tester
 	perUserNode      = 4 << 10
 	baseNode         = 256 << 20
 	perStoredNode    = 3 << 10 // a user who was just stored; evicted from memory within minutes

@@ -9,14 +9,14 @@ import (
 func TestVirtualUsersNeedMemoryButNoDescriptors(t *testing.T) {
 	t.Parallel()
 	million := Need{
-		Sockets: 2_000, Endpoints: 198_000, Pairs: 20_000_000, Hosted: 19_800_000, Users: 200_000, Stored: 1_000_000,
+		Sockets: 10_000, Endpoints: 990_000, Pairs: 50_000_000, Hosted: 49_500_000, Users: 1_000_000,
 		OwnNode: true, Loopback: true, Targets: 1, Sources: 1,
 	}
-	m := Machine{Files: 20_000, Available: 16 << 30, Ports: 28_000, Loopback: 250}
+	m := Machine{Files: 20_000, Available: 20 << 30, Ports: 28_000, Loopback: 250}
 	if lacks := million.Check(m); len(lacks) > 0 {
-		t.Errorf("16 GiB: %q", lacks)
+		t.Errorf("20 GiB: %q", lacks)
 	}
-	if want := million.Memory(); want < 4<<30 || want > 12<<30 {
+	if want := million.Memory(); want < 16<<30 || want > 18<<30 {
 		t.Errorf("%s are wanted", size(want))
 	}
 	m.Available = 2 << 30

@@ -18,6 +18,8 @@ type Hello struct {
 	Device   presence.Device
 	Session  string // the session to resume, or "" for a new one
 	Ack      uint64 // the last batch received in that session
+
+	UnstoredList bool // the device declares its watches in every session
 }
 
 // Attach connects a device to its endpoint actor, which calls conn from then on. It blocks until the actor has handled
@@ -25,7 +27,7 @@ type Hello struct {
 func (g *Gateway) Attach(ctx context.Context, h Hello, conn actors.Conn) (*actors.Link, error) {
 	return g.node.Front.Actors.Attach(ctx, actors.Attach{
 		Key:    actors.EndpointKey{User: g.users[h.User], ID: h.Endpoint},
-		Device: h.Device, Session: h.Session, Ack: h.Ack, Conn: conn,
+		Device: h.Device, Session: h.Session, Ack: h.Ack, Conn: conn, UnstoredList: h.UnstoredList,
 	})
 }
 

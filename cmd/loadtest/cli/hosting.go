@@ -43,9 +43,9 @@ func clusterArgs(dir string, nodes int) ([]string, error) {
 	return args, err
 }
 
-// gatewayGCPercent halves the number of garbage collections, each of which can stall a gateway with gigabytes of
-// endpoints for seconds. The estimates of target.Need assume this value.
-const gatewayGCPercent = 200
+// gatewayGCPercent is the collector's headroom in a load tester with virtual endpoints, which are many and make little
+// garbage. The estimates of target.Need assume this value.
+const gatewayGCPercent = 80
 
 // host starts the load gateway if the scenario has virtual users.
 func (o *Options) host(ctx context.Context, p *prepared) error {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,7 +46,7 @@ func TestVirtualUsersWithAChildNode(t *testing.T) {
 	if p.Users != 120 || p.Virtual != 90 || p.Stored != 200 || p.Scale != 2 || p.Endpoints < 90 || p.Endpoints >= p.Devices {
 		t.Errorf("population %+v", p)
 	}
-	if o.Values["server.cpu_per_delivery"] <= 0 || !strings.Contains(strings.Join(o.Notes, " "), "virtual endpoints") {
+	if o.Values["server.cpu_per_delivery"] <= 0 || !strings.Contains(strings.Join(o.Notes, " "), fmt.Sprint("Only ", o.Population.Devices-o.Population.Endpoints, " devices have real sockets")) {
 		t.Errorf("notes %v", o.Notes)
 	}
 	page, err := os.ReadFile(base + ".html")
