@@ -10,9 +10,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
 
 	"rollcall/cmd/loadtest/internal/sizing"
 	"rollcall/load/report"
+	"rollcall/load/scenario"
 	"rollcall/load/target"
 )
 
@@ -22,26 +26,6 @@ type sizingFlags struct {
 	Reports string `placeholder:"DIR" help:"Directory that keeps each test's scenario and report. A test whose report is there is not run again. Default: a temporary one."`
 	Into    string `placeholder:"FILE" help:"Markdown file whose part between the markers sizing:begin and sizing:end is rewritten. Default: print the tables."`
 }
-
-const costScenario = `name: cost-%[1]d
-duration: 20s
-warmup: 5s
-settle: 20s
-target: {nodes: %[1]d}
-population: {users: %[2]d, team: 1, contacts: {median: %[3]d, sigma: 0, most: %[3]d}}
-connect: {over: 8s}
-activity: {%[4]s, pause: 0s}
-policy: {unlimited: true}
-objectives: [lost == 0, unanswered == 0]
-`
-
-// sdkPings scales the measured idle cost to real clients. An idle SDK client pings every 5 s, while the load tester's
-// clients only answer the node's ping every 20 s.
-const sdkPings = 4
-
-// maxSaturated is the largest cluster that also gets a saturation test. More nodes on one machine only compete for its
-// CPUs.
-const maxSaturated = 3
 
 // Run measures, fits the model and writes the tables.
 func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
@@ -63,12 +47,11 @@ func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
 			return err
 		}
 	}
-	idle, err := s.play(ctx, out, "idle", "idle")
-	if err != nil {
-		return err
+	costs := map[sizing.Test]sizing.Cost{}
+	for _, t := range sizing.Tests {
+		costs[t] = sizing.Cost{CPU: median(measured[t.Name], "server.cpu"), Memory: median(measured[t.Name], "server.memory")}
 	}
-	measured["idle"] = append(measured["idle"], idle)
-	tables, err := sizing.Tables(medianTests(measured), sdkPings*idle.Values["server.cpu"]/float64(idle.Population.Devices))
+	tables, err := sizing.Tables(costs)
 	if err != nil {
 		return err
 	}
@@ -78,38 +61,53 @@ func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
 	return writePart(out, s.Into, "sizing", text.String())
 }
 
-func costName(kind string, nodes int) string { return fmt.Sprintf("%s-%d", kind, nodes) }
-
 // round runs each test once.
 func (s *sizingFlags) round(ctx context.Context, out io.Writer, into report.Measured, run int) error {
-	for _, load := range [][2]string{
-		{"ordinary", fmt.Sprint("kind: rate, rate: ", sizing.Rate)},
-		{"saturated", fmt.Sprintf("kind: closed, in_flight: %d, until: received", sizing.InFlight)},
-	} {
-		for _, nodes := range sizing.Sizes {
-			if load[0] == "saturated" && nodes > maxSaturated {
-				break
-			}
-			name := costName(load[0], nodes)
-			file := filepath.Join(s.Reports, name+".yaml")
-			if err := os.WriteFile(file, fmt.Appendf(nil, costScenario, nodes, sizing.People, sizing.Watchers, load[1]), 0o600); err != nil {
-				return err
-			}
-			o, err := s.play(ctx, out, file, fmt.Sprintf("%s.%d", name, run))
-			if err != nil {
-				return err
-			}
-			into[name] = append(into[name], o)
+	for _, t := range sizing.Tests {
+		file := filepath.Join(s.Reports, t.Name+".yaml")
+		text, err := officeFor(t)
+		if err == nil {
+			err = os.WriteFile(file, text, 0o600)
 		}
+		if err != nil {
+			return err
+		}
+		o, err := s.play(ctx, out, file, fmt.Sprintf("%s.%d", t.Name, run))
+		if err != nil {
+			return err
+		}
+		into[t.Name] = append(into[t.Name], o)
 	}
 	return nil
 }
 
+// officeFor returns the file of the scenario office, changed for a test.
+func officeFor(t sizing.Test) ([]byte, error) {
+	text, _ := scenario.Text("office")
+	var file map[string]any
+	if err := yaml.Unmarshal(text, &file); err != nil {
+		return nil, err
+	}
+	set := func(section, field string, value any) { file[section].(map[string]any)[field] = value }
+	set("population", "users", t.People)
+	set("population", "pages", t.Pages)
+	set("target", "nodes", t.Nodes)
+	set("activity", "rate", t.Rate())
+	set("connect", "over", (time.Duration(t.People) * time.Second / sizingLogins).String())
+	// The warm-up lets the logins' garbage go, and the rest is one period of lease renewals.
+	file["name"], file["warmup"], file["duration"] = t.Name, "15s", "55s"
+	delete(file, "about")
+	return yaml.Marshal(file)
+}
+
+// sizingLogins is the rate at which people log in for a test, per second.
+const sizingLogins = 500
+
 // play returns the saved report with the given name. If there is none, it runs the scenario first.
-func (s *sizingFlags) play(ctx context.Context, out io.Writer, scenario, name string) (*report.Outcome, error) {
+func (s *sizingFlags) play(ctx context.Context, out io.Writer, source, name string) (*report.Outcome, error) {
 	file := filepath.Join(s.Reports, name+".json")
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
-		if err := (&Figures{Scale: 1}).play(ctx, out, s.Reports, report.Measured{}, scenario); err != nil {
+		if err := (&Figures{Scale: 1}).play(ctx, out, s.Reports, report.Measured{}, source); err != nil {
 			return nil, err
 		}
 		if err := errors.Join(ctx.Err(), os.Remove(filepath.Join(s.Reports, "test.html"))); err != nil {
@@ -124,20 +122,6 @@ func (s *sizingFlags) play(ctx context.Context, out io.Writer, scenario, name st
 		err = fmt.Errorf("%s: the test lost changes, left publishes unanswered or has no CPU time of the nodes", file)
 	}
 	return o, err
-}
-
-func medianTests(measured report.Measured) (tests [len(sizing.Sizes)]sizing.Test) {
-	const toPublish = sizing.Watchers / 1e9 // converts nanoseconds per delivery to seconds per publish
-	for i, nodes := range sizing.Sizes {
-		ordinary := measured[costName("ordinary", nodes)]
-		tests[i] = sizing.Test{
-			Nodes:     nodes,
-			Ordinary:  median(ordinary, "server.cpu_per_delivery") * toPublish,
-			Saturated: median(measured[costName("saturated", nodes)], "server.cpu_per_delivery") * toPublish,
-			Memory:    median(ordinary, "server.memory"),
-		}
-	}
-	return tests
 }
 
 // median returns the median of a metric over the tests, or 0 if there are none.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/cmd/loadtest/internal/sizing"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
 )
@@ -15,10 +16,8 @@ import (
 // If all reports exist, the command runs no test and fits the model to their medians.
 func TestSizingFromKeptReports(t *testing.T) {
 	dir := t.TempDir()
-	keep := func(name string, perDelivery, lost float64) {
-		o := report.Outcome{Format: report.Format, Scenario: name, Population: report.Population{Devices: 10_000}, Values: map[string]float64{
-			"server.cpu": 0.03, "server.cpu_per_delivery": perDelivery * 1000, "server.memory": 1 << 30, "lost": lost,
-		}}
+	keep := func(name string, cpu, lost float64) {
+		o := report.Outcome{Format: report.Format, Scenario: name, Values: map[string]float64{"server.cpu": cpu, "server.memory": cpu * (1 << 30), "lost": lost}}
 		var b bytes.Buffer
 		if err := o.WriteJSON(&b); err != nil {
 			t.Fatal(err)
@@ -27,12 +26,11 @@ func TestSizingFromKeptReports(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	keep("idle", 0, 0)
-	for name, micros := range map[string]float64{
-		"ordinary-1": 40, "ordinary-3": 72, "ordinary-6": 87, "ordinary-9": 110, "saturated-1": 10, "saturated-3": 20,
+	for name, cpu := range map[string]float64{
+		"empty": 0.03, "apps": 0.21, "pages": 0.41, "office-1": 0.31, "office-3": 0.45, "office-6": 0.6, "office-9": 0.57,
 	} {
 		for run, factor := range []float64{3, 0.5, 1} {
-			keep(fmt.Sprintf("%s.%d", name, run+1), micros*factor, 0)
+			keep(fmt.Sprintf("%s.%d", name, run+1), cpu*factor, 0)
 		}
 	}
 	var out strings.Builder
@@ -40,19 +38,20 @@ func TestSizingFromKeptReports(t *testing.T) {
 	if err := command.Run(t.Context(), &out); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| 3 | 72 µs (1.8) | fitted | 20 µs (2.0) |", "predicts 102 µs, -7 %", "| 12.0 µs a second |"} {
+	for _, want := range []string{"| 6 | 10,000 | 50 % | 0.60 (-15 %) |", "| a person with the page | 40.0 µs |"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}
 	}
-	for _, name := range []string{"ordinary-9.yaml", "saturated-3.yaml"} {
-		text, _ := os.ReadFile(filepath.Join(dir, name))
-		if _, err := scenario.Parse(name, text); err != nil {
-			t.Error(err)
+	for _, test := range sizing.Tests {
+		text, _ := os.ReadFile(filepath.Join(dir, test.Name+".yaml"))
+		s, err := scenario.Parse(test.Name, text)
+		if err != nil || !s.Clients.TLS || s.Target.Nodes != test.Nodes || s.Population.Users != test.People || s.Population.Pages != test.Pages {
+			t.Errorf("%s: %v, %+v", test.Name, err, s)
 		}
 	}
-	keep("ordinary-6.2", 85, 1)
-	if err := command.Run(t.Context(), &out); err == nil || !strings.Contains(err.Error(), "ordinary-6.2.json") {
+	keep("office-6.2", 0.5, 1)
+	if err := command.Run(t.Context(), &out); err == nil || !strings.Contains(err.Error(), "office-6.2.json") {
 		t.Errorf("a test that lost a change: %v", err)
 	}
 }

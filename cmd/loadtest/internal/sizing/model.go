@@ -1,68 +1,79 @@
 package sizing
 
-import (
-	"math"
+import "rollcall/cluster/topology"
 
-	"rollcall/cluster/topology"
-)
-
-// The load used in the sizing tests.
+// What the tests share with the scenario office, of which they are variants.
 const (
-	People   = 3000
-	Watchers = 50  // watchers per user
-	Rate     = 100 // publishes a second under ordinary load
-	InFlight = 256 // publishes in flight under saturation
+	changesPerHour   = 12
+	pageShare        = 0.5
+	devicesPerPerson = 1.2
 )
 
-// Test holds the measured costs of a cluster of one size.
+// Cost is an amount of CPU and memory.
+type Cost struct {
+	CPU    float64 // CPUs in use
+	Memory float64 // resident bytes
+}
+
+func (c Cost) plus(o Cost) Cost     { return Cost{c.CPU + o.CPU, c.Memory + o.Memory} }
+func (c Cost) minus(o Cost) Cost    { return c.plus(o.times(-1)) }
+func (c Cost) times(f float64) Cost { return Cost{c.CPU * f, c.Memory * f} }
+
+// Test describes a variant of the scenario office.
 type Test struct {
-	Nodes     int
-	Ordinary  float64 // CPU seconds per publish under ordinary load, summed over the nodes
-	Saturated float64 // the same under saturation; 0 if not measured
-	Memory    float64 // resident bytes of all nodes under ordinary load
+	Name          string
+	Nodes, People int
+	Pages         float64 // the share of people who have the page open
 }
 
-// Model predicts the CPU time and memory of a cluster under ordinary load.
+// Rate returns the changes a second of all people together.
+func (t Test) Rate() float64 { return float64(t.People) * changesPerHour / 3600 }
+
+const people = 10_000
+
+var (
+	empty = Test{"empty", topology.Replicas, 50, pageShare}
+	apps  = Test{"apps", 1, people, 0}
+	pages = Test{"pages", 1, people, 1}
+	few   = Test{"office-3", topology.Replicas, people, pageShare}
+	many  = Test{"office-9", maxNodes, people, pageShare}
+
+	// fitted lists the tests that Fit uses.
+	fitted = []Test{empty, apps, pages, few, many}
+	// Tests also lists those against which the model is checked.
+	Tests = []Test{empty, apps, pages, {"office-1", 1, people, pageShare}, few, {"office-6", 6, people, pageShare}, many}
+)
+
+// Model predicts the cost of a cluster under an ordinary load. All terms but Node are for one connected person.
 type Model struct {
-	Publish float64 // CPU seconds for a publish and its deliveries on a single node
-	Copy    float64 // extra CPU seconds for each further replica
-	Gateway float64 // extra CPU seconds for each other node that has a watcher
-	Device  float64 // CPUs used by one idle connection
-
-	NodeMemory, PersonMemory float64 // resident bytes per node, and per person
+	Node      Cost // a node with hardly any people
+	App, Page Cost // on a single node
+	Copies    Cost // more in any cluster, for the replicas
+	Other     Cost // more for each other node, which follows everybody for its pages
 }
 
-// Fit fits the model to three tests: one node, as many nodes as there are replicas, and more nodes. CPU time is fitted
-// exactly and memory by least squares. device is the CPUs used by one idle connection.
-func Fit(one, few, more Test, device float64) Model {
-	m := Model{Publish: one.Ordinary, Device: device}
-	m.Gateway = (more.Ordinary - few.Ordinary) / (gateways(more.Nodes) - gateways(few.Nodes))
-	m.Copy = (few.Ordinary - m.Publish - m.Gateway*gateways(few.Nodes)) / copies(few.Nodes)
-	var n, memory, squares, products float64
-	for _, t := range []Test{one, few, more} {
-		nodes := float64(t.Nodes)
-		n, memory, squares, products = n+nodes, memory+t.Memory, squares+nodes*nodes, products+nodes*t.Memory
+// Fit fits the model exactly to the costs of some of the Tests, summed over the nodes.
+func Fit(measured map[Test]Cost) (m Model) {
+	m.Node = measured[empty].times(1 / float64(empty.Nodes))
+	person := func(t Test) Cost {
+		return measured[t].minus(m.Node.times(float64(t.Nodes))).times(1 / float64(t.People))
 	}
-	m.NodeMemory = (3*products - n*memory) / (3*squares - n*n)
-	m.PersonMemory = (memory - m.NodeMemory*n) / 3 / People
+	m.App, m.Page = person(apps), person(pages)
+	m.Other = person(many).minus(person(few)).times(1 / float64(many.Nodes-few.Nodes))
+	m.Copies = person(few).minus(m.person(few.Nodes, few.Pages))
 	return m
 }
 
-// copies returns the number of replicas other than the owner.
-func copies(nodes int) float64 { return float64(min(nodes, topology.Replicas) - 1) }
-
-// gateways returns the expected number of nodes, other than the owner, that have a watcher of a given user.
-func gateways(nodes int) float64 {
-	n := float64(nodes)
-	return (n - 1) * (1 - math.Pow(1-1/n, Watchers))
+// person returns what one person costs all nodes together.
+func (m Model) person(nodes int, pages float64) Cost {
+	c := m.App.times(1 - pages).plus(m.Page.times(pages)).plus(m.Other.times(float64(nodes - 1)))
+	if nodes > 1 {
+		c = c.plus(m.Copies)
+	}
+	return c
 }
 
-// PerPublish returns the CPU seconds of all nodes for one publish.
-func (m Model) PerPublish(nodes int) float64 {
-	return m.Publish + m.Copy*copies(nodes) + m.Gateway*gateways(nodes)
-}
-
-// Memory returns the resident bytes of all nodes.
-func (m Model) Memory(nodes, people int) float64 {
-	return m.NodeMemory*float64(nodes) + m.PersonMemory*float64(people)
+// total returns the cost of all nodes together.
+func (m Model) total(t Test) Cost {
+	return m.Node.times(float64(t.Nodes)).plus(m.person(t.Nodes, t.Pages).times(float64(t.People)))
 }

@@ -4,11 +4,10 @@ import "rollcall/cluster/topology"
 
 // The assumptions of a plan, which docs/sizing.md explains.
 const (
-	changesPerHour = 12
-	maxUse         = 0.5     // highest share of CPUs and memory in use after one node is lost
-	maxDevices     = 200_000 // most connections per node after one node is lost
-	maxNodes       = 9       // most nodes per cluster
-	bytesPerCPU    = 2 << 30
+	maxUse      = 0.5     // highest share of CPUs and memory in use after one node is lost
+	maxDevices  = 200_000 // most connections per node after one node is lost
+	maxNodes    = 9       // most nodes per cluster
+	bytesPerCPU = 2 << 30
 )
 
 var nodeCPUs = []int{2, 4, 8, 16, 32}
@@ -18,17 +17,12 @@ type plan struct{ clusters, nodes, cpus int }
 
 func (p plan) totalCPUs() int { return p.clusters * p.nodes * p.cpus }
 
-// perPerson returns the CPUs that a connected person takes.
-func (m Model) perPerson(nodes int) float64 {
-	return m.Device + m.PerPublish(nodes)*changesPerHour/3600
-}
-
 // capacity returns how many people a cluster carries after the loss of one node.
 func (m Model) capacity(nodes, cpus int) int {
 	left := float64(nodes - 1)
-	byCPU := left * float64(cpus) * maxUse / m.perPerson(nodes)
-	byMemory := left * (float64(cpus)*bytesPerCPU*maxUse - m.NodeMemory) / m.PersonMemory
-	return int(min(byCPU, byMemory, left*maxDevices))
+	free := Cost{float64(cpus), float64(cpus) * bytesPerCPU}.times(maxUse).minus(m.Node).times(left)
+	each := m.person(nodes-1, pageShare)
+	return int(min(free.CPU/each.CPU, free.Memory/each.Memory, left*maxDevices/devicesPerPerson))
 }
 
 // plan returns the fewest clusters that carry the people, and among those the fewest CPUs.

@@ -4,49 +4,52 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"rollcall/internal/testkit"
+	"rollcall/load/scenario"
 )
 
-// A cluster in which a publish costs 2 ms, a copy 0.5 ms and a gateway 0.25 ms; a node takes 100 MiB and 3,000
-// people 120 MiB. Nine nodes cost 25 % more than that.
-var tests = [len(Sizes)]Test{
-	{Nodes: 1, Ordinary: 0.002, Saturated: 0.0005, Memory: 220 * mib},
-	{Nodes: 3, Ordinary: 0.0035, Saturated: 0.001, Memory: 420 * mib},
-	{Nodes: 6, Ordinary: 0.00425, Memory: 720 * mib},
-	{Nodes: 9, Ordinary: 0.00625, Memory: 1000 * mib},
-}
-
-func TestFitFindsTheTerms(t *testing.T) {
-	m := Fit(tests[0], tests[1], tests[2], 0)
-	for name, c := range map[string][2]float64{
-		"publish": {m.Publish, 0.002}, "copy": {m.Copy, 0.0005}, "gateway": {m.Gateway, 0.00025},
-		"node": {m.NodeMemory, 100 * mib}, "people": {m.PersonMemory * People, 120 * mib},
-		"more nodes than watchers": {m.PerPublish(100_000), 0.003 + Watchers*0.00025},
-	} {
-		if math.Abs(c[0]/c[1]-1) > 0.001 {
-			t.Errorf("%s: %g, want %g", name, c[0], c[1])
-		}
+// costs returns the tests of a cluster in which a node takes 10 ms and 100 MiB, an app 20 µs and 30 KiB, a page 40 µs and
+// 40 KiB, the copies 10 µs and 4 KiB, and each other node 1 µs and 2 KiB. Six nodes cost 25 % more than that.
+func costs() map[Test]Cost {
+	cost := func(nodes, micros, kib float64) Cost {
+		return Cost{nodes*0.01 + micros*0.01, nodes*100*mib + kib*1024*people}
+	}
+	return map[Test]Cost{
+		empty: cost(3, 0, 0), apps: cost(1, 20, 30), pages: cost(1, 40, 40), few: cost(3, 42, 43), many: cost(9, 48, 55),
+		Tests[3]: cost(1, 30, 35), Tests[5]: cost(6, 45, 49).times(1.25),
 	}
 }
 
 func TestTables(t *testing.T) {
-	text, err := Tables(tests, 3e-6)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text, err := Tables(costs())
+	testkit.Must(t, err)
 	for _, row := range []string{
-		"| 3 | 70 µs (1.8) | fitted | 20 µs (2.0) | 420 MiB | 420 MiB |",
-		"| 9 | 125 µs (3.1) | predicts 100 µs, -20 % |  | 1000 MiB | 1020 MiB |",
-		"| 10,000 | 33 | 1 | 3 | 2 CPUs, 4 GiB |",
-		"| 1,000,000 | 3,333 | 1 | 6 | 8 CPUs, 16 GiB |", // five nodes hold the connections, and one may be lost
-		"| 100,000,000 | 333,333 | 63 | 9 | 8 CPUs, 16 GiB |",
+		"| 3 | 10,000 | 50 % | 0.45 | 720 MiB |",
+		"| 6 | 10,000 | 50 % | 0.64 (-20 %) | 1348 MiB (-20 %) |",
+		"| a node | 10 ms | 100 MiB |",
+		"| a person with the page | 40.0 µs | 40.0 KiB |",
+		"| more for a person in a cluster | 10.0 µs | 4.0 KiB |",
+		"| and again for each node but the first | 1.0 µs | 2.0 KiB |",
+		"| 10,000 | 1 | 3 | 2 CPUs, 4 GiB |",
+		"| 1,000,000 | 1 | 7 | 16 CPUs, 32 GiB | 6.6 CPUs, 7.0 GiB | 171,428 |", // six nodes hold the connections, and one may be lost
 	} {
 		if !strings.Contains(text, row) {
 			t.Errorf("no row %q in\n%s", row, text)
 		}
 	}
-	disturbed := tests
-	disturbed[2].Ordinary = 0.003
-	if _, err := Tables(disturbed, 3e-6); err == nil {
-		t.Error("six nodes that cost less than three gave a model")
+	disturbed := costs()
+	disturbed[many] = disturbed[few]
+	if _, err := Tables(disturbed); err == nil {
+		t.Error("nine nodes that cost no more than three gave a model")
+	}
+}
+
+func TestAssumptionsAreThoseOfOffice(t *testing.T) {
+	office, err := scenario.Load("office")
+	testkit.Must(t, err)
+	p := office.Population
+	if rate := (Test{People: p.Users}).Rate(); math.Abs(rate-office.Activity.Rate) > 0.1 || p.Pages != pageShare || 1+p.Web+p.Mobile != devicesPerPerson {
+		t.Errorf("office has %g changes a second and %+v", office.Activity.Rate, p)
 	}
 }

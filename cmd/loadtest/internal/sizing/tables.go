@@ -3,6 +3,7 @@ package sizing
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -11,71 +12,68 @@ const (
 	gib = 1 << 30
 )
 
-// Sizes are the numbers of nodes to test. The model is fitted to the first three and checked against the last.
-var Sizes = [...]int{1, 3, 6, 9}
-
-// Tables fits the model to tests of the Sizes and returns its tables in Markdown. device is the CPUs of an idle
-// connection.
-func Tables(tests [len(Sizes)]Test, device float64) (string, error) {
-	m := Fit(tests[0], tests[1], tests[2], device)
-	if m.Copy < 0 || m.Gateway < 0 || m.PersonMemory <= 0 {
+// Tables fits the model to the costs of the Tests, and returns its tables in Markdown.
+func Tables(measured map[Test]Cost) (string, error) {
+	m := Fit(measured)
+	if min(m.App.CPU, m.App.Memory, m.Page.CPU, m.Page.Memory, m.Other.CPU, m.Other.Memory) <= 0 {
 		return "", errors.New("the tests give a negative cost, so other work disturbed them: measure again on an idle machine, or with more --runs")
 	}
 	var b strings.Builder
-	m.writeTests(&b, tests[:])
+	m.writeTests(&b, measured)
 	m.writeTerms(&b)
 	m.writePlans(&b)
 	m.writeLargeClusters(&b)
 	return b.String(), nil
 }
 
-func (m Model) writeTests(b *strings.Builder, tests []Test) {
-	b.WriteString("**Measured**, beside the model. CPU is that of all nodes for one delivery, and in brackets a multiple of one node's.\n\n")
-	fmt.Fprintf(b, "| nodes | CPU, %d publishes/s | model | CPU, %d in flight | resident memory | model |\n|---|---|---|---|---|---|\n", Rate, InFlight)
-	cost := func(seconds, single float64) string {
-		if seconds == 0 {
-			return ""
+func (m Model) writeTests(b *strings.Builder, measured map[Test]Cost) {
+	b.WriteString("**Measured**, for all nodes together. In brackets is the error of the model, where the test was not used to fit it.\n\n")
+	b.WriteString("| nodes | people | with the page open | CPUs | resident memory |\n|---|---|---|---|---|\n")
+	for _, t := range Tests {
+		c, predicted := measured[t], m.total(t)
+		check := func(predicted, measured float64) string {
+			if slices.Contains(fitted, t) {
+				return ""
+			}
+			return fmt.Sprintf(" (%+.0f %%)", (predicted/measured-1)*100)
 		}
-		return fmt.Sprintf("%.0f µs (%.1f)", seconds/Watchers*1e6, seconds/single)
-	}
-	for i, t := range tests {
-		model := "fitted"
-		if predicted := m.PerPublish(t.Nodes); i == len(tests)-1 {
-			model = fmt.Sprintf("predicts %.0f µs, %+.0f %%", predicted/Watchers*1e6, (predicted/t.Ordinary-1)*100)
-		}
-		fmt.Fprintf(b, "| %d | %s | %s | %s | %.0f MiB | %.0f MiB |\n", t.Nodes, cost(t.Ordinary, tests[0].Ordinary), model,
-			cost(t.Saturated, tests[0].Saturated), t.Memory/mib, m.Memory(t.Nodes, People)/mib)
+		fmt.Fprintf(b, "| %d | %s | %.0f %% | %.2f%s | %.0f MiB%s |\n", t.Nodes, grouped(t.People), t.Pages*100,
+			c.CPU, check(predicted.CPU, c.CPU), c.Memory/mib, check(predicted.Memory, c.Memory))
 	}
 }
 
 func (m Model) writeTerms(b *strings.Builder) {
-	b.WriteString("\n**Fitted** terms:\n\n| | |\n|---|---|\n")
-	fmt.Fprintf(b, "| CPU for a publish and its %d deliveries on one node | %.2f ms |\n", Watchers, m.Publish*1e3)
-	fmt.Fprintf(b, "| more for the second copy, and again for the third | %.2f ms |\n", m.Copy*1e3)
-	fmt.Fprintf(b, "| more for each other node with a watcher | %.2f ms |\n", m.Gateway*1e3)
-	fmt.Fprintf(b, "| CPU of an idle connection (measured by `idle`, times 4 for the pings of an SDK) | %.1f µs a second |\n", m.Device*1e6)
-	fmt.Fprintf(b, "| memory of a node | %.0f MiB |\n| memory of a connected person | %.0f KiB |\n", m.NodeMemory/mib, m.PersonMemory/1024)
+	b.WriteString("\n**Fitted** terms:\n\n| | CPU a second | memory |\n|---|---|---|\n")
+	fmt.Fprintf(b, "| a node | %.0f ms | %.0f MiB |\n", m.Node.CPU*1e3, m.Node.Memory/mib)
+	for _, term := range []struct {
+		name string
+		Cost
+	}{
+		{"a person with an app", m.App}, {"a person with the page", m.Page},
+		{"more for a person in a cluster", m.Copies}, {"and again for each node but the first", m.Other},
+	} {
+		fmt.Fprintf(b, "| %s | %.1f µs | %.1f KiB |\n", term.name, term.CPU*1e6, term.Memory/1024)
+	}
 }
 
 func (m Model) writePlans(b *strings.Builder) {
 	b.WriteString("\n**Computed**: what people need.\n\n")
-	b.WriteString("| people | publishes/s | clusters | nodes in each | size of a node | in use on a node | connections of a node |\n|---|---|---|---|---|---|---|\n")
+	b.WriteString("| people | clusters | nodes in each | size of a node | in use on a node | connections of a node |\n|---|---|---|---|---|---|\n")
 	for _, people := range []int{10_000, 100_000, 1_000_000, 100_000_000} {
 		p := m.plan(people)
-		each := people / p.clusters / p.nodes
-		fmt.Fprintf(b, "| %s | %s | %d | %d | %d CPUs, %d GiB | %.1f CPUs, %.1f GiB | %s |\n", grouped(people), grouped(people*changesPerHour/3600),
-			p.clusters, p.nodes, p.cpus, p.cpus*(bytesPerCPU/gib), float64(each)*m.perPerson(p.nodes), m.Memory(1, each)/gib, grouped(each))
+		used := m.total(Test{Nodes: p.nodes, People: people / p.clusters, Pages: pageShare}).times(1 / float64(p.nodes))
+		fmt.Fprintf(b, "| %s | %d | %d | %d CPUs, %d GiB | %.1f CPUs, %.1f GiB | %s |\n", grouped(people), p.clusters, p.nodes,
+			p.cpus, p.cpus*(bytesPerCPU/gib), used.CPU, used.Memory/gib, grouped(int(float64(people)*devicesPerPerson)/p.clusters/p.nodes))
 	}
 }
 
 func (m Model) writeLargeClusters(b *strings.Builder) {
 	const cpus = 16
 	fmt.Fprintf(b, "\n**Computed**: one cluster of nodes with %d CPUs.\n\n", cpus)
-	b.WriteString("| nodes | CPU for a publish | people | people for each node | connections between nodes |\n|---|---|---|---|---|\n")
-	for _, nodes := range []int{3, 6, 9, 16, 32, 64} {
+	b.WriteString("| nodes | people | people for each node |\n|---|---|---|\n")
+	for _, nodes := range []int{3, 9, 16, 32, 64} {
 		people := m.capacity(nodes, cpus)
-		fmt.Fprintf(b, "| %d | %.1f ms | %s | %s | %s |\n", nodes, m.PerPublish(nodes)*1e3,
-			grouped(people/10_000*10_000), grouped(people/nodes/1000*1000), grouped(nodes*(nodes-1)))
+		fmt.Fprintf(b, "| %d | %s | %s |\n", nodes, grouped(people/10_000*10_000), grouped(people/nodes/1000*1000))
 	}
 }
 
