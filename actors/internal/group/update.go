@@ -17,6 +17,9 @@ const (
 	CrowdSize       = 1000
 	// patienceTicks is how long frames wait for the states of a group's new members.
 	patienceTicks = 3
+	// ManyViewers is the number of a gateway's viewers from which each has its own tick in every PaceTicks for changes of
+	// state. Otherwise a change that all see would take all CPUs for a moment.
+	ManyViewers = 1000
 	// minShare is the smallest number of viewers that is worth a goroutine.
 	minShare = 500
 )
@@ -36,6 +39,7 @@ type progress struct {
 type updater struct {
 	tally   *groupcount.Tally
 	tick    int64
+	spread  bool                // there are ManyViewers
 	members []groupcount.Member // scratch space for a window
 	rows    []row               // scratch space for a window
 }
@@ -43,7 +47,7 @@ type updater struct {
 // updateAll updates the viewers, on all CPUs if there are many.
 func (s *Service) updateAll(viewers []*Viewer) {
 	work := func(share []*Viewer) {
-		u := updater{tally: &s.tally, tick: s.tick}
+		u := updater{tally: &s.tally, tick: s.tick, spread: len(s.viewers) >= ManyViewers}
 		for _, v := range share {
 			u.update(v)
 		}
@@ -74,7 +78,8 @@ const (
 // update sends a viewer the frames that are due, in one write.
 func (u *updater) update(v *Viewer) {
 	t, seesNobody := v.tenant, v.conn.SeesNobody()
-	changes := u.tick >= v.nextChange && (v.held || v.revision != t.revision)
+	turn := !u.spread || (u.tick+int64(v.place))%PaceTicks == 0
+	changes := turn && u.tick >= v.nextChange && (v.held || v.revision != t.revision)
 	if !changes && !v.unsettled && v.edition == t.edition && v.seesNobody == seesNobody {
 		return
 	}

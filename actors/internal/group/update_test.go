@@ -48,9 +48,9 @@ func (c *writes) Flush() {
 	c.buffered = 0
 }
 
-func TestEachOfManyViewersGetsOneWriteForAChange(t *testing.T) {
+func TestEachOfManyViewersGetsOneWriteForAChangeAndNotAllAtOnce(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
-		users := crowdOf(1100) // more than one goroutine's share
+		users := crowdOf(group.ManyViewers + 100)
 		id := newStaff(t, users[:5], w).team("sales", users[0])
 		sizes := make(chan int, 4*len(users))
 		for _, u := range users {
@@ -66,6 +66,10 @@ func TestEachOfManyViewersGetsOneWriteForAChange(t *testing.T) {
 			<-sizes
 		}
 		w.MustPublish(users[0], w.Busy())
+		Wait(3 * group.Tick)
+		if early := len(sizes); early == 0 || early > len(users)/2 {
+			t.Errorf("%d of %d viewers were served in three ticks", early, len(users))
+		}
 		Wait(groupPace)
 		if len(sizes) != len(users) {
 			t.Fatalf("%d writes to %d viewers", len(sizes), len(users))
