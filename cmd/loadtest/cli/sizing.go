@@ -94,14 +94,18 @@ func officeFor(t sizing.Test) ([]byte, error) {
 	set("target", "nodes", t.Nodes)
 	set("activity", "rate", t.Rate())
 	set("connect", "over", (time.Duration(t.People) * time.Second / sizingLogins).String())
+	set("connect", "in_flight", sizingInFlight)
 	// The warm-up lets the logins' garbage go, and the rest is one period of lease renewals.
 	file["name"], file["warmup"], file["duration"] = t.Name, "15s", "55s"
 	delete(file, "about")
 	return yaml.Marshal(file)
 }
 
-// sizingLogins is the rate at which people log in for a test, per second.
-const sizingLogins = 500
+// People log in for a test at sizingLogins a second, or as fast as the machine handles sizingInFlight at once.
+const (
+	sizingLogins   = 500
+	sizingInFlight = 64
+)
 
 // play returns the saved report with the given name. If there is none, it runs the scenario first.
 func (s *sizingFlags) play(ctx context.Context, out io.Writer, source, name string) (*report.Outcome, error) {

@@ -3,8 +3,11 @@
 package jsonframe
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"hash/maphash"
+	"sync/atomic"
 
 	"rollcall/messages"
 	"rollcall/presence"
@@ -96,8 +99,34 @@ type frame struct {
 	Members                          []struct{ Presence item }
 }
 
-// Decode parses a node's frame. One of an unknown type has no Frame.
+// groups holds recent frames of groups by a hash of their text, since thousands of pages get the same one.
+var (
+	groups    [512]atomic.Pointer[decoded]
+	groupSeed = maphash.MakeSeed()
+)
+
+type decoded struct {
+	text  string
+	frame *messages.ServerFrame
+}
+
+// Decode parses a node's frame. One of an unknown type has no Frame. The result may be shared, and must not be modified.
 func Decode(message []byte) (*messages.ServerFrame, error) {
+	if !bytes.HasPrefix(message, []byte(`{"type":"group"`)) {
+		return decode(message)
+	}
+	slot := &groups[maphash.Bytes(groupSeed, message)%uint64(len(groups))]
+	if known := slot.Load(); known != nil && known.text == string(message) {
+		return known.frame, nil
+	}
+	f, err := decode(message)
+	if err == nil {
+		slot.Store(&decoded{string(message), f})
+	}
+	return f, err
+}
+
+func decode(message []byte) (*messages.ServerFrame, error) {
 	var in frame
 	err := json.Unmarshal(message, &in)
 	if err != nil {

@@ -1,6 +1,7 @@
 package jsonframe
 
 import (
+	"fmt"
 	"testing"
 
 	"rollcall/messages"
@@ -15,6 +16,17 @@ func TestUpkeepIsWrittenAsBySDK(t *testing.T) {
 	} {
 		if got, err := Encode(f); err != nil || string(got) != want {
 			t.Errorf("got %s, %v, want %s", got, err, want)
+		}
+	}
+}
+
+func TestFramesOfGroupsAreNotMistakenForEachOther(t *testing.T) {
+	for range 2 {
+		for total := range uint32(2 * len(groups)) {
+			f, err := Decode(fmt.Appendf(nil, `{"type":"group","total":%d}`, total))
+			if err != nil || f.GetGroup().GetTotal() != total {
+				t.Fatalf("total %d: %v, %v", total, f, err)
+			}
 		}
 	}
 }
