@@ -13,32 +13,56 @@ interface Watch {
 
 /** Keeps the watches of groups that the page has open, by name. */
 function follow(page: Page, watches: Map<string, Watch>): void {
-  page.on('websocket', (socket) => socket.on('framesent', ({ payload }) => {
-    const { type, watch, group, size = 0, availabilities } = JSON.parse(String(payload));
-    if (type === 'watchGroup') watches.set(watch, { group, size, ...(availabilities?.length && { availabilities }) });
-    if (type === 'unwatchGroup') watches.delete(watch);
-  }));
+  page.on('websocket', (socket) =>
+    socket.on('framesent', ({ payload }) => {
+      const {
+        type,
+        watch,
+        group,
+        size = 0,
+        availabilities,
+      } = JSON.parse(String(payload)) as Watch & { type: string; watch: string };
+      if (type === 'watchGroup') watches.set(watch, { group, size, ...(availabilities?.length && { availabilities }) });
+      if (type === 'unwatchGroup') watches.delete(watch);
+    }),
+  );
 }
 
-test('the first view watches what the load tester says it does, and a hidden tab watches nothing', async ({ node, open }) => {
+test('the first view watches what the load tester says it does, and a hidden tab watches nothing', async ({
+  node,
+  open,
+}) => {
   const lines = samples(200).map(({ id, name }, i) => `${id},${name},Team ${i % 20}`);
-  await node.command('directory', 'import', await node.write('people.csv', ['objectId,displayName,department', ...lines].join('\n')));
+  await node.command(
+    'directory',
+    'import',
+    await node.write('people.csv', ['objectId,displayName,department', ...lines].join('\n')),
+  );
   const application = new Application(node.url);
   for (const { id } of samples(30)) await application.publish(id, { availability: 'Away' });
   const watches = new Map<string, Watch>();
-  const alice = await open('alice&simulate=no#everybody', { viewport: { width: 1440, height: 900 }, prepare: async (page) => follow(page, watches) });
+  const alice = await open('alice&simulate=no#everybody', {
+    viewport: { width: 1440, height: 900 },
+    prepare: (page) => Promise.resolve(follow(page, watches)),
+  });
   const firstView = () => ({
     otherTeams: [...watches.values()].filter(({ group, size }) => group !== '*' && size === 0).length,
-    everybody: [...watches.values()].filter(({ group }) => group === '*').map(({ group: _, ...window }) => window).sort((a, b) => a.size - b.size),
+    everybody: [...watches.values()]
+      .filter(({ group }) => group === '*')
+      .map(({ group: _, ...window }) => window)
+      .sort((a, b) => a.size - b.size),
   });
-  const simulated = JSON.parse(readFileSync(new URL('../../load/internal/page/firstview.json', import.meta.url), 'utf8'));
+  const simulated = JSON.parse(
+    readFileSync(new URL('../../load/internal/page/firstview.json', import.meta.url), 'utf8'),
+  ) as ReturnType<typeof firstView>;
   await expect.poll(firstView).toEqual(simulated);
   expect(watches.size).toBe(simulated.otherTeams + simulated.everybody.length);
 
-  const setHidden = (hidden: boolean) => alice.page.evaluate((value) => {
-    Object.defineProperty(document, 'hidden', { value, configurable: true });
-    document.dispatchEvent(new Event('visibilitychange'));
-  }, hidden);
+  const setHidden = (hidden: boolean) =>
+    alice.page.evaluate((value) => {
+      Object.defineProperty(document, 'hidden', { value, configurable: true });
+      document.dispatchEvent(new Event('visibilitychange'));
+    }, hidden);
   await setHidden(true);
   await expect.poll(() => watches.size).toBe(0);
   await application.publish(samples(1)[0].id, { availability: 'Busy', activity: 'InACall' });

@@ -148,18 +148,10 @@ func (e *endpoint) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case ack:
 		e.onAck(m)
-	case *publish:
-		e.session.onPublish(m)
-	case publishAnswer:
-		e.session.onPublishAnswer(m)
-	case publishDone:
-		e.session.onPublishDone(m)
 	case *watch:
 		e.watches.onWatch(m)
 	case listAnswer:
 		e.watches.onList(m)
-	case activity:
-		e.session.onActivity(m)
 	case *attach:
 		e.onAttach(m)
 	case detach:
@@ -186,10 +178,6 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.client.onSilence(m)
 	case sleep:
 		e.client.onSleep(m)
-	case renewInFull:
-		e.session.onRenewInFull()
-	case sessionEnded:
-		e.session.onEnded()
 	case supersededElsewhere:
 		e.onSuperseded(m)
 	case *listRetry:
@@ -200,6 +188,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.onGoingAway(m)
 	case *actor.Stopping:
 		e.end() // needed only after a panic; otherwise the endpoint has already ended
+	default:
+		e.session.receive(m)
 	}
 	if e.bye != nil && !e.ended && !e.session.queue.busy && e.watches.changes == nil {
 		e.signOut()

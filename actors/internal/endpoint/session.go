@@ -25,6 +25,24 @@ type deviceSession struct {
 	queue     publishes
 }
 
+// receive handles the messages that concern the session, and ignores others.
+func (d *deviceSession) receive(msg any) {
+	switch m := msg.(type) {
+	case *publish:
+		d.onPublish(m)
+	case publishAnswer:
+		d.onPublishAnswer(m)
+	case publishDone:
+		d.onPublishDone(m)
+	case activity:
+		d.onActivity(m)
+	case renewInFull:
+		d.onRenewInFull()
+	case sessionEnded:
+		d.onEnded()
+	}
+}
+
 func (d *deviceSession) onPublish(m *publish) {
 	e := d.endpoint
 	if !e.takes(m.epoch) {
