@@ -23,5 +23,5 @@ func Memory() int64 {
 const LeastSockets = 15_000
 
 // Sockets returns the default limit of sockets for a process with so many bytes of memory. An open page with TLS takes
-// about half of what is allowed for.
+// about two thirds of what is allowed for.
 func Sockets(memory int64) int { return max(LeastSockets, int(memory/(64<<10))) }
