@@ -63,6 +63,20 @@ func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
 	}
 }
 
+// loseGatewayOfAWatchedDevice kills the third node, at which the only device of u is connected. The first node owns u.
+func loseGatewayOfAWatchedDevice(n *Network) (nodes []*PeerNode, u presence.UserID, watcher *Device) {
+	nodes = n.Measuring()
+	u = n.OwnedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n2"})
+	nodes[2].Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
+	watcher = nodes[1].Connect(Bob, "desk")
+	watcher.Add(u)
+	Wait(time.Second)
+	watcher.Forget()
+	n.KillNode("n3")
+	n.Members("n1", "n2")
+	return nodes, u, watcher
+}
+
 // A device whose gateway has died may be waiting for admission at another one. It stays online while logins are queued
 // there, but for at most a minute.
 func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
@@ -70,15 +84,7 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 	for name, queuedFor := range map[string]time.Duration{"the queue ends": 30 * time.Second, "it does not": time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			InNetwork(t, func(t *testing.T, n *Network) {
-				nodes := n.Measuring()
-				u := n.OwnedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n2"})
-				nodes[2].Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
-				d := nodes[1].Connect(Bob, "desk")
-				d.Add(u)
-				Wait(time.Second)
-				d.Forget()
-				n.KillNode("n3")
-				n.Members("n1", "n2")
+				nodes, u, d := loseGatewayOfAWatchedDevice(n)
 				for range admission.MaxListRequestsWaiting {
 					AdmissionOf(nodes[0].System).Lists.Enter(func() {}) // never answered, as if the disk hung
 				}
@@ -98,15 +104,7 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 func TestDeviceStaysOnlineUntilAPostponedLoginIsDue(t *testing.T) {
 	testkit.Slow(t)
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.Measuring()
-		u := n.OwnedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n2"})
-		nodes[2].Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
-		d := nodes[1].Connect(Bob, "desk")
-		d.Add(u)
-		Wait(time.Second)
-		d.Forget()
-		n.KillNode("n3")
-		n.Members("n1", "n2")
+		nodes, u, d := loseGatewayOfAWatchedDevice(n)
 		for _, node := range nodes[:2] {
 			if !node.Hosts(u) { // the owner must hear of it from the other node
 				node.ExpectLogin(30 * time.Second)

@@ -83,20 +83,26 @@ func (r *run) connect(ctx context.Context) error {
 		return err
 	}
 	r.figures["idle"] = (r.server.wakeUps() - wakeUps) / time.Since(idle).Seconds()
-	before := r.server.traffic(ctx)
+	before, err := r.server.metrics(ctx)
+	if err != nil {
+		return err
+	}
 	from := r.read()
 	r.empty = from.memory
 	if err := r.client.connect(ctx, r.users+1, r.server.speak); err != nil {
 		return err
 	}
 	to, f := r.read(), r.figures
-	err := r.during(ctx, 2*time.Second, func() {})
+	if err := r.during(ctx, 2*time.Second, func() {}); err != nil {
+		return err
+	}
 	f["connect"] = float64(r.users) / to.at.Sub(from.at).Seconds()
 	f["memory"] = (r.read().memory - from.memory) / 1024 / float64(r.users)
 	f["connect.cpu"] = (to.cpu - from.cpu).Seconds() * 1000 / float64(r.users)
-	after, users := r.server.traffic(ctx), float64(r.users)
+	after, err := r.server.metrics(ctx)
+	users := float64(r.users)
 	r.say("connect", "%8.0f/s  %s of CPU, %.1f KiB, and %.1f items in %.1f envelopes between nodes each  idle: %.0f wake-ups/s", f["connect"],
-		(to.cpu-from.cpu)/time.Duration(r.users), f["memory"], (after.items-before.items)/users, (after.envelopes-before.envelopes)/users, f["idle"])
+		(to.cpu-from.cpu)/time.Duration(r.users), f["memory"], (after.PeerItems-before.PeerItems)/users, (after.Envelopes-before.Envelopes)/users, f["idle"])
 	return err
 }
 

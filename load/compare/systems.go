@@ -3,18 +3,14 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -117,39 +113,16 @@ func (s *server) wakeUps() (count float64) {
 	return count
 }
 
-// traffic counts what Rollcall's nodes have sent each other. An envelope is one write, with any number of items.
-type traffic struct{ items, envelopes float64 }
-
-// traffic returns zeros for another system.
-func (s *server) traffic(ctx context.Context) (t traffic) {
-	if s.keys == nil || len(s.nodes) == 1 {
-		return t
+// metrics returns the sum of the metrics of Rollcall's nodes, and zeros for another system.
+func (s *server) metrics(ctx context.Context) (target.Sample, error) {
+	if s.keys == nil {
+		return target.Sample{}, nil
 	}
+	var admins []string
 	for _, n := range s.nodes {
-		t.items += sumOf(ctx, n.Admin+"/metrics", "rollcall_peer_sent_total{")
-		t.envelopes += sumOf(ctx, n.Admin+"/metrics", "rollcall_peers_envelopes_total ")
+		admins = append(admins, n.Admin)
 	}
-	return t
-}
-
-// sumOf adds up the samples whose lines begin with prefix. It returns NaN if the metrics cannot be read.
-func sumOf(ctx context.Context, url, prefix string) (sum float64) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return math.NaN()
-	}
-	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return math.NaN()
-	}
-	defer func() { _ = answer.Body.Close() }()
-	for lines := bufio.NewScanner(answer.Body); lines.Scan(); {
-		if line := lines.Text(); strings.HasPrefix(line, prefix) {
-			value, _ := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64) // a sample ends with its value
-			sum += value
-		}
-	}
-	return sum
+	return target.Scrape(ctx, admins)
 }
 
 func (s *server) ports() (all []int) {

@@ -30,6 +30,8 @@ type Sample struct {
 	SlowClients  float64
 	Publishes    float64
 	Visible      float64 // publishes that caused a visible change
+	PeerItems    float64 // items sent to other nodes
+	Envelopes    float64 // writes of other nodes, each with any number of items
 
 	CPUs          float64 // GOMAXPROCS of the process
 	StoreSeconds  float64 // total time that the store spent writing
@@ -58,6 +60,8 @@ func (s *Sample) fields() map[string]*float64 {
 		"rollcall_slow_clients_total":     &s.SlowClients,
 		"rollcall_publishes_total":        &s.Publishes,
 		"rollcall_visible_changes_total":  &s.Visible,
+		"rollcall_peer_sent_total":        &s.PeerItems,
+		"rollcall_peers_envelopes_total":  &s.Envelopes,
 
 		"go_sched_gomaxprocs_threads":           &s.CPUs,
 		"rollcall_store_batch_seconds_sum":      &s.StoreSeconds,
@@ -123,13 +127,17 @@ func get(ctx context.Context, url string, read func(io.Reader) error) error {
 	return read(res.Body)
 }
 
-// parseMetrics adds the known metrics in Prometheus text format to into, and returns how many it found. It ignores
-// other lines.
+// parseMetrics adds the known metrics in Prometheus text format to into, and returns how many it found. It adds
+// up the samples of all label values, and ignores other lines.
 func parseMetrics(r io.Reader, into *Sample) (found int) {
 	known := into.fields()
 	lines := bufio.NewScanner(r)
 	for lines.Scan() {
 		name, value, _ := strings.Cut(lines.Text(), " ")
+		if bare, _, labelled := strings.Cut(name, "{"); labelled {
+			_, value, _ = strings.Cut(lines.Text(), "} ")
+			name = bare
+		}
 		at, ok := known[name]
 		if !ok {
 			continue

@@ -1,7 +1,6 @@
 package target
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -210,7 +209,7 @@ func (n *Node) Return(ctx context.Context) error {
 
 func (n *Node) ready(ctx context.Context) error {
 	for {
-		err := Ready(ctx, cmp.Or(n.probed, n.URL))
+		err := Ready(ctx, n.probed)
 		if err == nil {
 			if n.startTime == 0 {
 				n.startTime = time.Since(n.started)

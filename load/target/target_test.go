@@ -69,7 +69,8 @@ func TestCheckReportsMissingResources(t *testing.T) {
 
 func TestScrape(t *testing.T) {
 	t.Parallel()
-	text := "# HELP x\nprocess_cpu_seconds_total 12.5\nrollcall_deliveries_total 1e3\nrollcall_sockets{x=\"y\"} 3\n" +
+	text := "# HELP x\nprocess_cpu_seconds_total 12.5\nrollcall_deliveries_total 1e3\n" +
+		"rollcall_peer_sent_total{to=\"a b\"} 3\nrollcall_peer_sent_total{to=\"c\"} 4\n" +
 		"rollcall_resends_total NaN\nrollcall_publishes_total -4\nprocess_resident_memory_bytes\n\x00\xff 7\n"
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/metrics" {
@@ -80,7 +81,7 @@ func TestScrape(t *testing.T) {
 	}))
 	defer s.Close()
 	got, err := Scrape(t.Context(), []string{s.URL, s.URL + "/"})
-	if err != nil || got != (Sample{CPU: 25, Deliveries: 2000}) {
+	if err != nil || got != (Sample{CPU: 25, Deliveries: 2000, PeerItems: 14}) {
 		t.Errorf("two nodes are %+v, %v", got, err)
 	}
 	for url, want := range map[string]string{s.URL + "/x": "name the node's admin listener", "http://127.0.0.1:1": "metrics:"} {
