@@ -38,6 +38,13 @@ func TestConcurrentLoginsAreLimited(t *testing.T) {
 	}
 }
 
+func TestRefusalsOfAnAddressNameTheRemedy(t *testing.T) {
+	t.Parallel()
+	if text := listCodes(map[string]int64{"too_many_from_address": 3}); !strings.Contains(text, "--sources") {
+		t.Errorf("got %q", text)
+	}
+}
+
 func TestLoginTimeoutListsTheErrorCodes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -337,7 +337,11 @@ func listCodes(codes map[string]int64) string {
 	for _, code := range slices.Sorted(maps.Keys(codes)) {
 		all = append(all, fmt.Sprintf("%s (%d)", code, codes[code]))
 	}
-	return cmp.Or(strings.Join(all, ", "), "none")
+	text := cmp.Or(strings.Join(all, ", "), "none")
+	if codes["too_many_from_address"] > 0 {
+		text += "; connect from more addresses with --sources, or raise the nodes' --max-sockets-per-address"
+	}
+	return text
 }
 
 // settle waits until every publish is answered and every watch has the latest state, for at most the scenario's settle
