@@ -24,3 +24,9 @@ func (s *System) UseDirectory(d group.Directory) { s.env.UseDirectory(d) }
 func (s *System) NewGroupViewer(viewer presence.UserID, c GroupConn) *GroupViewer {
 	return s.groups.NewViewer(viewer, c)
 }
+
+// CheckGroupRequests returns the error that a new GroupViewer would return for one of the requests, except that this
+// gateway is full.
+func (s *System) CheckGroupRequests(t presence.TenantID, all []GroupRequest) error {
+	return s.groups.Check(t, all)
+}

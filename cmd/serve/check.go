@@ -88,8 +88,8 @@ func (s *Flags) checkLimits() error {
 		copies = fmt.Errorf("--min-copies %d: a user is held by up to %d nodes, use a number from 1 to %[2]d", s.MinCopies, topology.Replicas)
 	}
 	var pings error
-	if s.PingAfter != 0 && (s.PingAfter < time.Second || s.PingAfter > liveness.IdlePingAfter) {
-		pings = fmt.Errorf("--ping-after %s: use a time from 1s to %s", s.PingAfter, liveness.IdlePingAfter)
+	if s.PingAfter != 0 && (s.PingAfter < time.Second || s.PingAfter > liveness.MaxPingAfter) {
+		pings = fmt.Errorf("--ping-after %s: use a time from 1s to %s", s.PingAfter, liveness.MaxPingAfter)
 	}
 	return errors.Join(atLeastOne("--max-sockets", cmp.Or(s.MaxSockets, 1)), atLeastOne("--max-sockets-per-address", s.PerAddress),
 		atLeastOne("--max-handshakes", cmp.Or(s.Handshakes, 1)), copies, pings)

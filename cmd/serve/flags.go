@@ -54,7 +54,7 @@ type Flags struct {
 	AcceptUserIDs string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The error that refuses such a change contains the code."`
 
 	FeedRetention time.Duration `default:"72h" help:"How long the change feed keeps a change: from 10m to 672h, which is 28 days. Give all nodes the same time."`
-	PingAfter     time.Duration `default:"5s" help:"Silence after which an active client pings its node, from 1s to 15s. It leaves a hung node 3 s later. A longer time costs the node less."`
+	PingAfter     time.Duration `default:"5s" help:"Silence after which an active client pings its node, from 1s to 15s, and 5s less than the grace period at most. It leaves a hung node 3 s later. A longer time costs the node less."`
 
 	LogFlags     `embed:""`
 	TraceFlags   `embed:""`

@@ -58,7 +58,8 @@ func (s *stream) Welcome(a actors.Attached) {
 	s.queue(func(b []byte) []byte {
 		w := newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User))
 		w.WatchRate, w.Unstored = watchRate.Count, a.UnstoredList
-		w.PingAfterMS, w.IdlePingAfterMS = s.api.front.PingAfter.Milliseconds(), liveness.IdlePingAfter.Milliseconds()
+		active, idle := liveness.Intervals(s.api.front.PingAfter, s.api.front.Actors.Policy(s.key.User.Tenant).Grace)
+		w.PingAfterMS, w.IdlePingAfterMS = active.Milliseconds(), idle.Milliseconds()
 		b = s.codec.welcome(b, w)
 		return s.remarks.take(welcomeID).appendTo(b, s.codec.op())
 	})
@@ -95,6 +96,9 @@ func (s *stream) Flush() { s.ws.Flush() }
 
 // Ping implements actors.Conn.
 func (s *stream) Ping() { s.ws.Ping() }
+
+// RoundTrip is an optional method of actors.Conn.
+func (s *stream) RoundTrip(done func()) { s.ws.RoundTrip(done) }
 
 // LastHeard implements actors.Conn.
 func (s *stream) LastHeard() time.Time { return s.ws.LastHeard() }

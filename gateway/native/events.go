@@ -19,6 +19,7 @@ import (
 	"rollcall/internal/base/inbound"
 	"rollcall/internal/base/order"
 	"rollcall/internal/clusterdata"
+	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -42,6 +43,8 @@ type events struct {
 	device  presence.Device
 	write   order.Write // orders the request's watch list among other writes to the endpoint
 	groups  []actors.GroupRequest
+	socket  inbound.Socket
+	remarks remarks // for the welcome, since a browser's EventSource cannot read the response's headers
 	sight
 	endNote
 }
@@ -73,6 +76,7 @@ func (a *API) serveEvents(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	e.out, e.slot, e.device = out, slot, attach.Device
+	e.socket, e.remarks.Ignored = inbound.FromContext(r.Context()).Socket, warnings.ReportedIgnored(w)
 	a.front.InitMeter(&e.meter, r)
 	e.meter.Identify(e.id)
 	e.lease.begin(e, a.front.Wheel, a.front.Now().Add(helloWithin))
@@ -90,7 +94,7 @@ func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
 	if e.own, err = a.newWatching(e.id, q["watch"]); err != nil {
 		return at, err
 	}
-	if e.groups, err = groupRequests(e.id, q); err != nil {
+	if e.groups, err = a.groupRequests(e.id, q); err != nil {
 		return at, err
 	}
 	e.key = actors.EndpointKey{User: front.EndpointOwner(e.id), ID: rand.Text()}
@@ -220,7 +224,7 @@ func (e *events) Welcome(a actors.Attached) {
 	if e.own != nil || e.brief {
 		_ = e.out.Queue(retryLine()) // if this fails, so does the next event, which closes the stream
 	}
-	e.event("welcome", id, plain(newWelcome(e.api.front, e.key, &a, e.id.UserName)))
+	e.event("welcome", id, e.remarks.appendTo(plain(newWelcome(e.api.front, e.key, &a, e.id.UserName)), wsconn.Text))
 	e.lease.live(e.id)
 }
 
@@ -253,6 +257,16 @@ func (e *events) Flush() {
 func (e *events) Ping() {
 	_ = e.out.Queue([]byte(":\n\n")) // a full outbox already has data to write
 	e.out.Flush()
+}
+
+// OneWay is an optional method of actors.Conn. Without regular pings, proxies would cut an idle stream.
+func (e *events) OneWay() {}
+
+// RoundTrip is an optional method of actors.Conn. The client cannot answer, but the kernel knows whether it has left.
+func (e *events) RoundTrip(done func()) {
+	if !e.socket.HungUp() {
+		done()
+	}
 }
 
 // LastHeard implements actors.Conn. The client cannot send on an event stream, so it counts as alive whenever its TCP

@@ -15,13 +15,13 @@ import (
 )
 
 // groupRequests reads the watches of groups from an event stream's query. Each is named by its group, and all have the
-// same window.
-func groupRequests(id *auth.Identity, q url.Values) (all []actors.GroupRequest, err error) {
+// same window. It checks them before the response begins, because browsers reopen a stream that ends after status 200.
+func (a *API) groupRequests(id *auth.Identity, q url.Values) (all []actors.GroupRequest, err error) {
 	groups := parse.List(q["group"]...)
 	if len(groups) == 0 {
 		for _, name := range []string{"group", "offset", "size", "availabilities", "locations"} {
 			if q.Has(name) {
-				return nil, messages.ErrBadRequest.With(`group: name a group by its id, or everybody by "*"`)
+				return nil, messages.ErrBadRequest.With(name + `: needs a group: name one by its id, or everybody by "*"`)
 			}
 		}
 		return nil, nil
@@ -42,7 +42,7 @@ func groupRequests(id *auth.Identity, q url.Values) (all []actors.GroupRequest, 
 			return nil, err
 		}
 	}
-	return all, nil
+	return all, a.front.Actors.CheckGroupRequests(id.Tenant, all)
 }
 
 // watchGroups starts the watches of the stream's request. Call stop when the stream has ended, even after an error.
@@ -57,7 +57,7 @@ func (e *events) watchGroups() (stop func(), err error) {
 }
 
 // Ready implements actors.GroupConn.
-func (e *events) Ready() bool { return e.out.Buffered() <= maxGroupBacklog }
+func (e *events) Ready() bool { return !e.unknown.Load() && e.out.Buffered() <= maxGroupBacklog }
 
 // EncodeMember implements actors.GroupConn.
 func (e *events) EncodeMember(p *messages.PersonJSON, state *presence.State) []byte {

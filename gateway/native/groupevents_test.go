@@ -30,12 +30,15 @@ func TestEventStreamWatchesAGroup(t *testing.T) {
 	if e.Watch != id || e.Total != 3 || len(e.Members) != 1 || e.Members[0].Person.Name != "Person 00001" {
 		t.Errorf("the first event: %+v", e.groupFrame)
 	}
-	if e := open("group=sales").until("error"); e.Code != "not_found" {
-		t.Errorf("an unknown group: %+v", e)
+	if e := open("group=*&availability=Busy").until("welcome"); len(e.Ignored) != 1 {
+		t.Errorf("the welcome does not name the ignored parameter: %+v", e)
 	}
-	for _, query := range []string{"size=3&endpoint=e", "group=*&size=many", "group=*&locations=Home"} {
-		if r := call(t, http.MethodGet, n.URL+"/v1/events?"+query, token, ""); r.status != http.StatusBadRequest {
-			t.Errorf("%s: %d %s", query, r.status, r.body)
+	// A browser would reopen a stream that ends after status 200.
+	for query, status := range map[string]int{
+		"size=3&endpoint=e": 400, "group=*&size=many": 400, "group=*&locations=Home": 400, "group=*&size=201": 400, "group=*&group=sales": 404,
+	} {
+		if r := call(t, http.MethodHead, n.URL+"/v1/events?"+query, token, ""); r.status != status {
+			t.Errorf("%s: %d, want %d", query, r.status, status)
 		}
 	}
 }

@@ -89,13 +89,19 @@ func (s *stream) unwatchGroup(f *frame) error {
 const maxGroupBacklog = 16 << 10
 
 // Ready implements actors.GroupConn.
-func (s *stream) Ready() bool { return s.ws.Buffered() <= maxGroupBacklog }
+func (s *stream) Ready() bool { return !s.unknown.Load() && s.ws.Buffered() <= maxGroupBacklog }
 
 // sight records whether a connection's user may see other users' presence in group watches.
-type sight struct{ seesNobody atomic.Bool }
+type sight struct {
+	unknown    atomic.Bool // frames wait, because the owner has not said yet whether the user hides
+	seesNobody atomic.Bool
+}
 
-// SetSeesOthers is called by the connection's endpoint.
-func (s *sight) SetSeesOthers(sees bool) { s.seesNobody.Store(!sees) }
+// SetHiding is called by the connection's endpoint.
+func (s *sight) SetHiding(known, hiding bool) {
+	s.seesNobody.Store(!known || hiding)
+	s.unknown.Store(!known)
+}
 
 // SeesNobody implements actors.GroupConn.
 func (s *sight) SeesNobody() bool { return s.seesNobody.Load() }

@@ -175,6 +175,13 @@ func TestGroupFollowsOptInAndMutualHiding(t *testing.T) {
 	counts(2, 0) // bob has not agreed, so he sees nobody
 	agree("bob", true)
 	counts(0, 1)
+	for range 30 { // the first frame races with the owner's word that bob does not hide
+		s := read(t, n.URL+"/v1/events?group=*", n.User(t, "bob"), "")
+		if first := s.until("group"); first.Counts["Busy"] != 1 {
+			t.Fatalf("the first frame of a stream: %v", first.Counts)
+		}
+		s.stop()
+	}
 	agree("alice", false)
 	counts(1, 0)
 	agree("alice", true)

@@ -105,6 +105,13 @@ func TestPingAcknowledges(t *testing.T) {
 	testkit.Eventually(t, "the state is acknowledged", func() bool { return acknowledged(t, n) == before+1 })
 }
 
+func TestWelcomeAnnouncesPingsThatFitTheGracePeriod(t *testing.T) {
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	if w := connect(t, n, "bob", "phone").welcome; w.IdleMS != 10_000 {
+		t.Errorf("an idle client should ping after %d ms", w.IdleMS)
+	}
+}
+
 func TestStreamsWithoutAnEndpointLeaveNothing(t *testing.T) {
 	n := gatewaytest.Start(t, gatewaytest.Options{})
 	token := n.User(t, "bob")

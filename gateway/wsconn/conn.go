@@ -1,11 +1,14 @@
 package wsconn
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +22,8 @@ import (
 type Conn struct {
 	socket
 	polled
-	heard       atomic.Int64 // monotonic time at which the last complete frame arrived
+	heard       atomic.Int64         // monotonic time at which the last complete frame arrived
+	echo        atomic.Pointer[echo] // nil unless RoundTrip waits for a pong
 	dec         decoder
 	cfg         *Config
 	onMessage   func(op Op, payload []byte) error
@@ -206,6 +210,9 @@ func (c *Conn) control(op ws.OpCode, payload []byte) error {
 	if op == ws.OpPing && c.queue(ws.OpPong, payload) == nil { // the pong is dropped if the outbox is full
 		c.ponged = true
 	}
+	if e := c.echo.Load(); op == ws.OpPong && e != nil && bytes.Equal(payload, e.payload) && c.echo.CompareAndSwap(e, nil) {
+		e.done()
+	}
 	return nil
 }
 
@@ -245,11 +252,28 @@ func (c *Conn) Send(op Op, payload []byte) error {
 	return nil
 }
 
-// Ping sends an empty ping, unless the outbox is full.
+// Ping sends a ping, unless the outbox is full.
 func (c *Conn) Ping() {
-	if c.queue(ws.OpPing, nil) == nil {
+	var payload []byte
+	if e := c.echo.Load(); e != nil { // a peer may answer only the last of several pings
+		payload = e.payload
+	}
+	if c.queue(ws.OpPing, payload) == nil {
 		c.flush()
 	}
+}
+
+// echo is a ping whose own pong is awaited.
+type echo struct {
+	payload []byte
+	done    func()
+}
+
+// RoundTrip pings the peer, and calls done when the pong of that ping arrives. Unlike other input, it cannot have been
+// sent before the call. done runs like onMessage. A later call replaces one that is still waiting.
+func (c *Conn) RoundTrip(done func()) {
+	c.echo.Store(&echo{strconv.AppendUint(nil, rand.Uint64(), 36), done})
+	c.Ping()
 }
 
 // LastHeard returns when the last complete frame of any kind arrived, or the time of the handshake if none has. The

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -335,6 +336,27 @@ func TestPingFloodIsBounded(t *testing.T) {
 	}
 	if err := within(t, s.ended, "Serve to return"); !errors.Is(err, ErrWriteTimeout) {
 		t.Fatalf("Serve returned %v, want the write timeout", err)
+	}
+}
+
+func TestRoundTripEndsOnlyWithItsOwnPong(t *testing.T) {
+	events := make(chan string, 4)
+	p, c := dial(t, serve(t, &Config{}, func(_ *Conn, _ Op, payload []byte) error {
+		events <- string(payload)
+		return nil
+	}))
+	c.RoundTrip(func() { events <- "done" })
+	ping, err := p.frame()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Ping()
+	p.want(0x89, string(ping.payload))
+	p.send(slices.Concat(masked(0x8a, ""), masked(0x81, "old"), masked(0x8a, string(ping.payload)), masked(0x8a, string(ping.payload)), masked(0x81, "new")))
+	for _, want := range []string{"old", "done", "new"} {
+		if got := within(t, events, want); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
 	}
 }
 

@@ -156,6 +156,15 @@ func (d *Device) Ping() {
 	}
 }
 
+// RoundTrip calls done unless the device is deaf.
+func (d *Device) RoundTrip(done func()) {
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
+	if !d.Deaf {
+		done()
+	}
+}
+
 func (d *Device) Pinged() int {
 	d.Mu.Lock()
 	defer d.Mu.Unlock()

@@ -44,7 +44,8 @@ func (c *connection) check(now time.Time) {
 		c.silentSince, e.session.renewAt = time.Time{}, time.Time{}
 	}
 	c.checkAt = heard.Add(AskAfter)
-	if silence >= AskAfter-pongTimeout { // a client that was heard more recently needs no ping
+	_, oneWay := c.conn.(interface{ OneWay() })
+	if oneWay || silence >= AskAfter-pongTimeout { // a client that was heard more recently needs no ping
 		e.gw.pings.send(e, now)
 		c.checkAt = now.Add(AskAfter)
 	}

@@ -48,8 +48,8 @@ func (e *endpoint) followPolicy() {
 // reportHiding tells the connection whether its user may see other people. This matters to connections that show
 // presence without going through the endpoint, as group watches do.
 func (e *endpoint) reportHiding() {
-	if c, ok := e.client.conn.(interface{ SetSeesOthers(bool) }); ok && e.mutual != nil {
-		c.SetSeesOthers(e.mutual.known && !e.mutual.hiding)
+	if c, ok := e.client.conn.(interface{ SetHiding(known, hiding bool) }); ok && e.mutual != nil {
+		c.SetHiding(e.mutual.known, e.mutual.hiding)
 	}
 }
 

@@ -40,6 +40,8 @@ func (d *deviceSession) receive(msg any) {
 		d.onRenewInFull()
 	case sessionEnded:
 		d.onEnded()
+	case stillThere:
+		d.republish(m)
 	}
 }
 
@@ -184,28 +186,48 @@ func (d *deviceSession) onPublishAnswer(m publishAnswer) {
 	e.client.unwritten = true
 }
 
-// republish publishes the device's session again, without counting as user activity. The owner ignores it if it has a
-// newer session, since the client may have moved to another gateway unnoticed.
-func (d *deviceSession) republish(now, until time.Time) {
-	if !d.alive || d.last == nil || !now.Before(until) {
+// onEnded asks the client whether it is still there, so that its session can be published again. Recent input does not
+// prove that: after a pause or a partition, it may come from a client that has long since left or moved.
+func (d *deviceSession) onEnded() {
+	e := d.endpoint
+	if !d.repeatable() {
 		return
 	}
-	m := d.last.Mutation
-	m.Expires = until.UnixMilli()
+	m := stillThere{e.client.epoch, e.gw.Writes.Own()}
+	if c, ok := e.client.conn.(interface{ RoundTrip(done func()) }); ok {
+		c.RoundTrip(func() { e.mailbox.PostOwn(m) })
+		return
+	}
+	d.republish(m)
+}
+
+func (d *deviceSession) repeatable() bool {
+	e := d.endpoint
+	return d.alive && d.last != nil && isOpen(e.client.conn) && !e.client.absent() && e.bye == nil
+}
+
+// stillThere reports that the client has answered on its connection.
+type stillThere struct {
+	epoch uint32
+	write order.Write // stamped before the client was asked, and so before anything that it writes after leaving
+}
+
+// republish publishes the device's session again, without counting as user activity. The owner ignores it if it has a
+// newer session, since the client may have moved to another gateway unnoticed.
+func (d *deviceSession) republish(answer stillThere) {
+	e := d.endpoint
+	if !e.client.isCurrent(answer.epoch) || !d.repeatable() {
+		return
+	}
+	m, now := d.last.Mutation, e.gw.Now()
+	m.Expires = now.Add(env.LeaseTime + PingEvery).UnixMilli()
 	if s, ok := m.Value.(presence.Session); ok {
 		s.LastActive = d.lastUsed
 		m.Value = s
 	}
 	p := d.publication(m, now)
 	p.Again, p.session = true, d.last
-	d.publish(0, 0, d.endpoint.gw.Writes.Own(), p)
-}
-
-func (d *deviceSession) onEnded() {
-	e := d.endpoint
-	if now := e.gw.Now(); e.client.conn != nil && !e.client.absent() && e.bye == nil {
-		d.republish(now, now.Add(env.LeaseTime+PingEvery))
-	}
+	d.publish(0, 0, answer.write, p)
 }
 
 // sessionEnded reports that a renewal failed because the owner has no session for the device.

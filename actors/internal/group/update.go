@@ -125,7 +125,7 @@ func (u *updater) check(v *Viewer, changes, counts bool) (found outcome) {
 		case g.Pending() > 0 && u.tick-g.grownAt < patienceTicks:
 			found |= postponed
 		case !prompt && (!changes || w.revision == g.Revision()):
-		case !prompt && !counts && v.held && w.request.Window.Size == 0:
+		case !prompt && !counts && w.held && w.request.Window.Size == 0:
 			found |= heldCounts
 		case !v.ready():
 			v.watches = slices.Concat(v.watches[i:], v.watches[:i]) // so that a slow connection starves no watch

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"sync"
@@ -88,14 +89,7 @@ var (
 // may be sent before Watch returns.
 func (v *Viewer) Watch(r Request) error {
 	s := v.service
-	if err := r.check(); err != nil {
-		return err
-	}
-	if s.env.HasMemberBefore(cluster.DirectoryProtocol) {
-		return errOldMember
-	}
-	var err error
-	if r.Group, err = findGroup(s.env.Directory(v.id.Tenant), r.Group); err != nil {
+	if err := s.resolve(v.id.Tenant, &r); err != nil {
 		return err
 	}
 	v.mu.Lock()
@@ -106,6 +100,30 @@ func (v *Viewer) Watch(r Request) error {
 	v.wanted[r.Name] = &r
 	s.schedule(v)
 	return nil
+}
+
+// Check returns the error that a new Viewer would return for one of the requests, except that the gateway is full.
+func (s *Service) Check(t presence.TenantID, all []Request) error {
+	wanted := map[string]*Request{}
+	for _, r := range all {
+		if err := cmp.Or(s.resolve(t, &r), r.fitsBeside(wanted)); err != nil {
+			return err
+		}
+		wanted[r.Name] = &r
+	}
+	return nil
+}
+
+// resolve checks a request by itself, and spells its group as the directory does.
+func (s *Service) resolve(t presence.TenantID, r *Request) (err error) {
+	if err := r.check(); err != nil {
+		return err
+	}
+	if s.env.HasMemberBefore(cluster.DirectoryProtocol) {
+		return errOldMember
+	}
+	r.Group, err = findGroup(s.env.Directory(t), r.Group)
+	return err
 }
 
 func (r *Request) check() error {
@@ -143,21 +161,29 @@ func (r *Request) cost() int64 {
 	return int64(r.Window.Size) + 8
 }
 
-// admit counts a request against the limits of the connection and of the gateway. v.mu must be held.
-func (v *Viewer) admit(r *Request) error {
-	old, shown := v.wanted[r.Name], r.Window.Size
-	for _, other := range v.wanted {
+// fitsBeside checks the limits of a connection that has the given watches.
+func (r *Request) fitsBeside(wanted map[string]*Request) error {
+	old, shown := wanted[r.Name], r.Window.Size
+	for _, other := range wanted {
 		if other != old {
 			shown += other.Window.Size
 		}
 	}
-	if old == nil && len(v.wanted) == MaxWatches {
+	if old == nil && len(wanted) == MaxWatches {
 		return messages.ErrWatchLimit.With(fmt.Sprintf("a connection can have %d watches of groups, end one first", MaxWatches))
 	}
 	if shown > MaxShown {
 		return messages.ErrWatchLimit.With(fmt.Sprintf("size: the windows of a connection can have %d members together", MaxShown))
 	}
-	if more := r.cost() - old.cost(); v.service.rows.Add(more) > v.service.limits.Rows && more > 0 {
+	return nil
+}
+
+// admit counts a request against the limits of the connection and of the gateway. v.mu must be held.
+func (v *Viewer) admit(r *Request) error {
+	if err := r.fitsBeside(v.wanted); err != nil {
+		return err
+	}
+	if more := r.cost() - v.wanted[r.Name].cost(); v.service.rows.Add(more) > v.service.limits.Rows && more > 0 {
 		v.service.rows.Add(-more)
 		return errFull
 	}

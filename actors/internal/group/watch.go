@@ -20,6 +20,7 @@ type watch struct {
 
 	started    bool // the first frame was sent
 	partial    bool // the last frame was full, so some members are still to be sent
+	held       bool // counts that the viewer may see have changed, and are still to be sent
 	seesNobody bool
 	summary    groupcount.Summary
 	rows       []row
@@ -67,8 +68,10 @@ func (u *updater) refresh(w *watch, counts bool) (result outcome) {
 		v.conn.SendGroup(new(f))
 		result = sentFrame
 	case f.Summary != w.summary:
+		w.held = true
 		return heldCounts
 	}
+	w.held = false
 	w.started, w.seesNobody, w.summary, w.revision, w.edition = true, v.seesNobody, f.Summary, g.Revision(), g.tenant.edition
 	w.rows = append(w.rows[:0], u.rows...)
 	return result

@@ -121,15 +121,21 @@ func (d *devices) onAttached(m *messages.Subscribe) {
 		return
 	case m.Gateway == "":
 		return
-	case h != nil && h.gateway.name != m.Gateway && d.record.env.IsMember(h.gateway.name):
-		over := &messages.Superseded{User: messages.FromUser(d.record.id), Endpoint: m.Endpoint, Attached: m.Attached}
-		if d.record.env.Node.TellNode(topology.NodeOf(h.gateway.name), over) != nil {
-			d.record.env.Metrics.Dropped.Inc() // the old gateway will notice when the connection stays silent
-		}
+	case h != nil && h.gateway.name != m.Gateway:
+		d.supersede(m.Endpoint, h.gateway.name, m.Attached)
 	}
 	h = d.put(m.Endpoint, m.Gateway)
 	if m.Attached > h.attachedAt {
 		h.attachedAt, d.overdueAt = m.Attached, 0
+	}
+}
+
+// supersede tells a gateway that an endpoint has connected to another one at the time attached (unix ms).
+func (d *devices) supersede(endpoint, gateway string, attached int64) {
+	e := d.record.env
+	over := &messages.Superseded{User: messages.FromUser(d.record.id), Endpoint: endpoint, Attached: attached}
+	if e.IsMember(gateway) && e.Node.TellNode(topology.NodeOf(gateway), over) != nil {
+		e.Metrics.Dropped.Inc() // the old gateway will notice when the connection stays silent
 	}
 }
 
@@ -257,6 +263,9 @@ func (d *devices) restoreSessions(alive []presence.Element, now time.Time) (rest
 		if is.Stamp == s.Stamp || !leaseEnded(is) && (!faded || is.Said(idleAfter) >= lastWord) {
 			continue
 		}
+		if leaseEnded(is) && d.missedEnd(is) {
+			continue
+		}
 		s.Stamp = order.Successor(is.Stamp)
 		d.record.merge(s, now)
 		restored = append(restored, s)
@@ -264,12 +273,36 @@ func (d *devices) restoreSessions(alive []presence.Element, now time.Time) (rest
 	return restored
 }
 
+// missedEnd reports whether this process has been paused since another owner ended a session, so that the other owner
+// knew better. It then asks the device's gateway, which publishes the session again if the device is still there.
+func (d *devices) missedEnd(ended presence.Element) bool {
+	e := d.record.env
+	if !e.Stalls.EndedAfter(time.UnixMilli(ended.Expires)) || e.HasMemberBefore(env.RenewalProtocol) {
+		return false
+	}
+	if _, endpoint := ended.Key.Split(); d.find(endpoint) != nil {
+		d.askForRenewal(endpoint, d.find(endpoint).gateway.name)
+	}
+	return true
+}
+
+// adopt takes over the gateways that the previous owner knew. If both owners have served a device, as during a hang or a
+// partition, its later connection stays.
 func (d *devices) adopt(hosts []*messages.Host, now time.Time) {
 	for _, h := range hosts {
+		own := d.find(h.Endpoint)
 		switch {
-		case d.find(h.Endpoint) != nil: // the device has already contacted this owner
+		case own != nil && (own.gateway.name == h.Gateway || own.attachedAt == 0 || h.Attached == 0):
+		case d.movedOn(h.Endpoint, h.Gateway, h.Attached):
+			d.supersede(h.Endpoint, h.Gateway, own.attachedAt)
 		case d.record.env.IsMember(h.Gateway):
-			d.put(h.Endpoint, h.Gateway).attachedAt = h.Attached
+			if own != nil {
+				d.supersede(h.Endpoint, own.gateway.name, h.Attached)
+				d.endings.remove(func(endpoint string) bool { return endpoint == h.Endpoint })
+			}
+			own = d.put(h.Endpoint, h.Gateway)
+			own.attachedAt, own.leaving = h.Attached, false
+		case own != nil:
 		default: // the gateway is dead or not yet known here; if it is alive, it renews the lease in time
 			d.shortenLease(h.Endpoint, now, now.Add(max(d.record.policy().Grace, env.RenewLeaseEvery+5*time.Second)).UnixMilli())
 		}

@@ -33,9 +33,14 @@ func (u *user) onRenewal(m *messages.Renewal) {
 		u.settle(now)
 		return
 	}
-	again := &messages.RenewInFull{User: messages.FromUser(u.record.id), Endpoint: m.Endpoint}
-	if u.owner.Node.TellNode(topology.NodeOf(m.Gateway), again) != nil {
-		u.owner.Metrics.Dropped.Inc()
+	u.devices.askForRenewal(m.Endpoint, m.Gateway)
+}
+
+// askForRenewal asks an endpoint to renew its lease by a publish.
+func (d *devices) askForRenewal(endpoint, gateway string) {
+	again := &messages.RenewInFull{User: messages.FromUser(d.record.id), Endpoint: endpoint}
+	if d.record.env.Node.TellNode(topology.NodeOf(gateway), again) != nil {
+		d.record.env.Metrics.Dropped.Inc()
 	}
 }
 

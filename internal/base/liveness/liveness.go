@@ -11,10 +11,11 @@ const (
 	// PingAfter is the default of State.After. With it a client leaves a silent node within 10 s: it adds up to less with
 	// minPongWait and the first back-off.
 	PingAfter = 5 * time.Second
-	// IdlePingAfter is the State.After of a client that nobody is looking at, and the longest. It adds up with deafPongWait
-	// to less than 28 s.
-	IdlePingAfter = 15 * time.Second
-	minPongWait   = 3 * time.Second
+	// MaxPingAfter is the longest State.After. It adds up with deafPongWait to less than 28 s.
+	MaxPingAfter = 15 * time.Second
+	// moveTime covers minPongWait, the first back-off and a login at another node.
+	moveTime    = 5 * time.Second
+	minPongWait = 3 * time.Second
 	// These two apply while the node sends updates but no replies, so it may not be receiving. Their sum is below the
 	// 28 s after which the node shows the device as gone.
 	pingAfterReply = 10 * time.Second
@@ -25,6 +26,13 @@ const (
 	// pongMemory is how long a slow pong extends the wait.
 	pongMemory = time.Minute
 )
+
+// Intervals returns the silence after which an active client should ping, and one that nobody is looking at. Both let
+// the client leave a hung node within the tenant's grace period, unless that is too short even for PingAfter.
+func Intervals(configured, grace time.Duration) (active, idle time.Duration) {
+	idle = min(max(grace-moveTime, min(configured, PingAfter)), MaxPingAfter)
+	return min(configured, idle), idle
+}
 
 // State describes one connection. The caller sets Heard at every frame, and Pinged when it sends a ping.
 type State struct {
@@ -54,7 +62,7 @@ func (v *State) recent(now time.Time) time.Duration {
 
 // Welcome takes one of the intervals from a node's welcome, in milliseconds. The welcome counts as a reply.
 func (v *State) Welcome(ms int64, now time.Time) {
-	v.After = time.Duration(min(max(ms, 0), IdlePingAfter.Milliseconds())) * time.Millisecond
+	v.After = time.Duration(min(max(ms, 0), MaxPingAfter.Milliseconds())) * time.Millisecond
 	v.Reply(now)
 }
 

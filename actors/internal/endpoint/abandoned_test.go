@@ -1,0 +1,163 @@
+package endpoint_test
+
+import (
+	"testing"
+	"time"
+
+	"rollcall/actors"
+	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/env"
+	"rollcall/internal/testkit"
+	"rollcall/presence"
+)
+
+// isolated has a user whose phone is connected to the third node, which has just been cut off from the other two.
+type isolated struct {
+	*Network
+	nodes   []*PeerNode
+	user    presence.UserID
+	phone   *Device
+	watcher *Device // at the first node
+}
+
+// whileIsolated runs f for an owner on each side of the cut.
+func whileIsolated(t *testing.T, f func(*testing.T, isolated)) {
+	testkit.Slow(t)
+	for _, owner := range []string{"n1", "n3"} {
+		t.Run("owner "+owner, func(t *testing.T) {
+			InNetwork(t, func(t *testing.T, n *Network) {
+				s := isolated{Network: n, nodes: n.StartSpeaking(3, env.RenewalProtocol), user: n.UserOn(owner, "mover")}
+				s.phone, s.watcher = s.nodes[2].Connect(s.user, "phone"), s.nodes[0].Connect(Bob, "desk")
+				s.phone.PublishSession(1, presence.Busy, presence.ActInACall)
+				s.watcher.Add(s.user)
+				Wait(time.Second)
+				n.Cut(s.nodes)
+				f(t, s)
+			})
+		})
+	}
+}
+
+// When a partition ends, the node gets the frames that the client sent before it gave up on the connection.
+func TestOldFrameOfAnAbandonedConnectionRepeatsNoSession(t *testing.T) {
+	whileIsolated(t, func(_ *testing.T, s isolated) {
+		s.phone.SetDeaf(true)
+		Wait(8 * time.Second)
+		s.nodes[0].Connect(s.user, "phone").PublishSession(1, presence.Away, presence.ActAway)
+		Wait(40 * time.Second)
+		s.watcher.Forget()
+		s.phone.Speak()
+		Wait(2 * time.Second)
+		s.Mend(s.nodes)
+		s.watcher.NeverSaw(presence.Busy)
+		s.watcher.NeverSaw(presence.Offline)
+		s.watcher.Wants(s.user, presence.Away, presence.ActAway)
+	})
+}
+
+// lateAnswer is a device whose answer to a round trip is held up.
+type lateAnswer struct {
+	*Device
+	arrive chan func()
+}
+
+func (d lateAnswer) RoundTrip(done func()) { d.arrive <- done }
+
+// The client answers, loses the node, and publishes elsewhere. Its answer arrives afterwards.
+func TestRepeatedSessionIsOlderThanAWriteAfterItsRoundTrip(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.StartSpeaking(3, env.RenewalProtocol)
+		u := n.UserOn("n3", "mover")
+		phone := lateAnswer{nodes[2].Device(u, "phone"), make(chan func(), 8)}
+		phone.Speak()
+		link, err := nodes[2].Attach(t.Context(), actors.Attach{Key: phone.Key, Device: presence.Mobile, Conn: phone})
+		if phone.Link = link; err != nil {
+			t.Fatal(err)
+		}
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		Wait(time.Second)
+		phone.SetDeaf(true)
+		Wait(40 * time.Second)
+		phone.SetDeaf(false)
+		phone.Speak()
+		if Wait(2 * time.Second); len(phone.arrive) == 0 {
+			t.Fatal("the client was not asked")
+		}
+		n.Cut(nodes)
+		nodes[0].Connect(u, "phone").PublishSession(1, presence.Away, presence.ActAway)
+		Wait(time.Second)
+		(<-phone.arrive)()
+		Wait(time.Second)
+		if s := nodes[2].MustRead(Bob, u); s.State.Availability != presence.Busy {
+			t.Fatalf("the session was not repeated: %v", s.State.Availability)
+		}
+		n.Mend(nodes)
+		if s := nodes[0].MustRead(Bob, u); s.State.Availability != presence.Away {
+			t.Errorf("the device said last that it is away; it is shown as %v", s.State.Availability)
+		}
+	})
+}
+
+func TestLateCloseOfAnAbandonedConnectionEndsNoSession(t *testing.T) {
+	whileIsolated(t, func(t *testing.T, s isolated) {
+		s.nodes[0].Connect(s.user, "phone").PublishSession(1, presence.Away, presence.ActAway)
+		Wait(2 * time.Second)
+		s.Mend(s.nodes)
+		s.phone.Link.Closed()
+		Wait(2 * actors.LeaseTime)
+		s.watcher.NeverSaw(presence.Offline)
+		s.watcher.Wants(s.user, presence.Away, presence.ActAway)
+		if s.phone.Reason() != actors.CloseSuperseded {
+			t.Errorf("the old connection was closed for the reason %v", s.phone.Reason())
+		}
+	})
+}
+
+// A node that has hung does not know which of its clients are still there.
+func TestAfterAPauseOnlyDevicesThatAnswerReturn(t *testing.T) {
+	for name, want := range map[string]presence.Availability{"left": presence.Offline, "stayed": presence.Busy} {
+		t.Run(name, func(t *testing.T) {
+			whileIsolated(t, func(t *testing.T, s isolated) {
+				Wait(20 * time.Second)
+				s.watcher.Wants(s.user, presence.Offline, presence.ActOffline)
+				s.watcher.Forget()
+				s.phone.SetDeaf(want == presence.Offline)
+				EnvOf(s.nodes[2].System).Stalls.Detector.Beat(0) // the next check finds a long gap
+				s.Mend(s.nodes)
+				if got, _ := s.watcher.Get(s.user); got.Availability != want {
+					t.Errorf("the user is %v", got.Availability)
+				}
+				if want == presence.Offline {
+					s.watcher.NeverSaw(presence.Busy)
+				}
+			})
+		})
+	}
+}
+
+// oneWay is a device on an event stream.
+type oneWay struct{ *Device }
+
+func (oneWay) OneWay() {}
+
+// TCP's keep-alives make an idle event stream look alive, but they do not pass a proxy.
+func TestOneWayConnectionIsPingedAlthoughItIsHeard(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		d := oneWay{w.Device(Bob, "stream")}
+		d.Speak()
+		if _, err := w.Attach(t.Context(), actors.Attach{Key: d.Key, Conn: d}); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 4 {
+			before := d.Pinged()
+			for range 5 {
+				Wait(actors.PingEvery / 5)
+				d.Speak()
+			}
+			if d.Pinged() == before {
+				t.Errorf("no ping in interval %d", i)
+			}
+		}
+	})
+}
