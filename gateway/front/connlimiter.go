@@ -7,12 +7,12 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"runtime/debug"
 	"runtime/metrics"
 	"sync"
 	"time"
 
 	"rollcall/gateway/usage"
+	"rollcall/internal/base/machine"
 	"rollcall/limit"
 )
 
@@ -45,9 +45,7 @@ const memoryEvery = 250 * time.Millisecond
 
 func newConnLimiter(l Limits, now func() time.Time) *ConnLimiter {
 	if l.Memory == 0 {
-		if most := debug.SetMemoryLimit(-1); most < math.MaxInt64 {
-			l.Memory = most / 100 * 85
-		}
+		l.Memory = machine.Memory() / 100 * 85
 	}
 	return &ConnLimiter{
 		limits: l, now: now, measure: memoryInUse, refused: func(Refused) {}, most: math.MaxInt, http: newRequestConns(),
@@ -134,9 +132,6 @@ func (l *ConnLimiter) nextTurn(now time.Time) time.Duration {
 
 // short reports whether memory use has reached Limits.Memory. The measurement may be up to memoryEvery old.
 func (l *ConnLimiter) short(now time.Time) bool {
-	if l.limits.Memory == 0 {
-		return false
-	}
 	if age := now.Sub(l.measured); age >= memoryEvery || age < 0 {
 		l.memory, l.measured = l.measure(), now
 	}
@@ -144,7 +139,7 @@ func (l *ConnLimiter) short(now time.Time) bool {
 }
 
 // Scarce reports whether memory is so short that refusing new connections is not enough. By default, new connections
-// are refused at 85 % of GOMEMLIMIT, and memory is scarce at 92 %.
+// are refused at 85 % of the process's memory, and memory is scarce at 92 %.
 func (l *ConnLimiter) Scarce() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

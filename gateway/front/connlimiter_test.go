@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/base/machine"
 	"rollcall/limit"
 )
 
@@ -86,6 +87,14 @@ func TestHandshakesArePaced(t *testing.T) {
 	*now = now.Add(time.Second / 2)
 	if err := enter(); err != nil {
 		t.Errorf("half a second later: %v", err)
+	}
+}
+
+func TestMemoryIsGuardedWithoutALimit(t *testing.T) {
+	l, _ := limiterFor(Limits{})
+	l.measure = machine.Memory
+	if _, err := l.Acquire("10.0.0.1:1"); !errors.Is(err, ErrMemory) {
+		t.Errorf("with all of the machine's memory in use: %v", err)
 	}
 }
 

@@ -57,7 +57,7 @@ type Limits struct {
 	Handshakes  limit.Rate // rate of new sockets; default 1,000 per second for each CPU
 	Queries     limit.Rate // rate of reads by one user or application; default 10 per second
 	TenantUsers int        // minimum number of users assumed for a tenant's publish budget; default 100
-	Memory      int64      // memory use in bytes at which new sockets are refused; default 85 % of GOMEMLIMIT
+	Memory      int64      // memory use in bytes at which new sockets are refused; default 85 % of what the process may use
 }
 
 func (l Limits) defaults() Limits {

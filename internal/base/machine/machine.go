@@ -10,11 +10,15 @@ import (
 // assumedMemory is used on a system that does not report its memory.
 const assumedMemory = 2 << 30
 
-// Memory returns the bytes that the process may use: Go's memory limit or the machine's memory, whichever is less.
+// Memory returns the bytes that the process may use: the least of Go's memory limit, its cgroup's limit and the
+// machine's memory.
 func Memory() int64 {
 	total, err := memlimit.FromSystem()
 	if err != nil {
 		total = assumedMemory
+	}
+	if limit, err := memlimit.FromCgroup(); err == nil {
+		total = min(total, limit)
 	}
 	return min(debug.SetMemoryLimit(-1), int64(total))
 }
