@@ -65,6 +65,7 @@ test('the first view watches what the load tester says it does, and a hidden tab
     }, hidden);
   await setHidden(true);
   await expect.poll(() => watches.size).toBe(0);
+  await expect(alice.page.getByText('Last known').first()).toBeAttached();
   await application.publish(samples(1)[0].id, { availability: 'Busy', activity: 'InACall' });
   await setHidden(false);
   await expect(alice.filter('1 busy')).toBeVisible();

@@ -87,7 +87,8 @@ export function useGroupRoster(group: string | undefined, filter: Filter, range:
   useLayoutEffect(() => watch.current?.show(wanted), [wanted]);
   const hidden = useHidden();
   useLayoutEffect(() => {
-    if (!group || hidden) return; // the last view stays until the tab is shown and the node has answered
+    if (hidden) setLatest((last) => last && { ...last, view: { ...last.view, stale: true } }); // until the node has answered again
+    if (!group || hidden) return;
     const opened = (watch.current = watchGroup(client, group, wanted, (view) => setLatest({ group, view })));
     return () => {
       opened.close();
