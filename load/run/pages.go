@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"rollcall/load/internal/page"
@@ -35,7 +36,7 @@ func (r *Run) importDirectory(ctx context.Context) error {
 	case len(r.cfg.Admins) == 0:
 		return errors.New("pages need the nodes' admin listener, to import a directory")
 	}
-	return r.company.Import(ctx, r.cfg.Admins[0])
+	return r.company.Import(ctx, strings.TrimRight(r.cfg.Admins[0], "/"), r.cfg.AdminToken)
 }
 
 // watchGroups sends a page's watches, which end with each connection. c.mu must be held.

@@ -37,6 +37,8 @@ type Config struct {
 	Virtual  *virtual.Gateway // hosts the devices of virtual users; nil if there are none
 	Sources  []netip.Addr     // local addresses for connections, used in turn; if empty, the system chooses
 	Admins   []string         // URLs of the nodes' admin listeners; if empty, no server metrics are collected
+	// AdminToken authorises the import of the directory that pages watch. It may be empty.
+	AdminToken string
 	// Fleet holds the nodes, in the order of Targets, if the load tester started them itself. It is required for
 	// faults.
 	Fleet *target.Fleet

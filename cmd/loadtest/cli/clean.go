@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"strings"
 
 	"rollcall/load/population"
 	"rollcall/load/run"
@@ -61,7 +59,7 @@ func (c *Clean) Run(ctx context.Context, out io.Writer) error {
 
 func erase(ctx context.Context, out io.Writer, c run.Config) error {
 	_, _ = fmt.Fprintf(out, "erasing the %d people of %s, seed %d\n", len(c.Identity.Users()), c.Scenario.Name, c.Scenario.Seed)
-	if err := run.New(c).Erase(ctx, c.Admins[0], strings.TrimSpace(os.Getenv("ROLLCALL_ADMIN_TOKEN"))); err != nil {
+	if err := run.New(c).Erase(ctx, c.Admins[0], c.AdminToken); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintln(out, "The test's people are erased.")

@@ -45,6 +45,8 @@ func (o *Options) readParts(s *scenario.Scenario, now time.Time) (err error) {
 		return errors.New("--part needs --target and --start-at: all parts load the same nodes at the same time")
 	case o.part.Of > s.Population.Users/2:
 		return fmt.Errorf("--part: %d people are too few for %d parts", s.Population.Users, o.part.Of)
+	case s.Population.Pages > 0:
+		return errors.New("--part: a part cannot check counts that include the others' people: set population.pages to 0")
 	case s.Activity.Kind == population.KindRamp:
 		return errors.New("--part: parts cannot agree on where a ramp ends: raise the rate with activity.phases, or from one test to the next")
 	case s.Activity.Kind == population.KindClosed && s.Activity.Until == population.UntilReceived:

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"rollcall/cluster/devca"
@@ -32,7 +33,7 @@ type Own struct {
 // Remote holds the flags for testing nodes that are already running.
 type Remote struct {
 	Target       []string `placeholder:"URL" help:"Public URL of a node. Repeat it for more nodes of the cluster, which are used in turn."`
-	Admin        []string `placeholder:"URL" help:"Address of a node's admin listener, for its CPU and memory. One for each target, to compare with others."`
+	Admin        []string `placeholder:"URL" help:"Address of a node's admin listener, for its CPU and memory. One for each target, to compare with others. Pages need it, and a token in ROLLCALL_ADMIN_TOKEN."`
 	TokenCommand string   `name:"token-command" placeholder:"CMD" help:"Shell command that reads 'tenant user' lines and prints an access token for each."`
 	TokenFile    string   `placeholder:"FILE" help:"File with an access token a line, one for each person."`
 	TokenURL     string   `name:"token-url" and:"clients" placeholder:"URL" help:"Token endpoint for the client-credentials flow."`
@@ -257,7 +258,10 @@ func (o *Options) reach(ctx context.Context, p *prepared) error {
 	if err := p.aim(nil, o.Target...); err != nil {
 		return fmt.Errorf("--target: %w", err)
 	}
-	p.config.Admins = o.Admin
+	if err := o.checkSourceFamily(); err != nil {
+		return err
+	}
+	p.config.Admins, p.config.AdminToken = o.Admin, strings.TrimSpace(os.Getenv("ROLLCALL_ADMIN_TOKEN"))
 	if _, err := target.Scrape(ctx, o.Admin); err != nil {
 		return fmt.Errorf("--admin: %w", err)
 	}

@@ -136,6 +136,26 @@ func TestRunAndCleanUpOnARunningNode(t *testing.T) {
 	n.awaitStore(t, `"users":20,`)
 }
 
+func TestPagesOnARunningNode(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	n, file := stand(t), scenarioFile(t, strings.NewReplacer("calendars: 0.05", "pages: 0.5", ", sse: 0.2", "").Replace(small))
+	for want, flags := range map[string][]string{
+		"give --issuer and --admin": nil,
+		"--part: a part cannot":     {"--admin", n.Admin, "--part", "1/2", "--start-at", time.Now().Add(time.Hour).Format(time.RFC3339)},
+		"::1 cannot reach":          {"--admin", n.Admin, "--sources", "::1"},
+	} {
+		if _, err := loadtest(t, n.args("run", file, flags...)...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	for range 2 { // the second run finds the directory and the people of the first
+		if out, err := loadtest(t, n.args("run", file, "--admin", n.Admin, "--report=")...); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+}
+
 func TestTwoRunsWithTheSamePeopleStop(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()

@@ -134,8 +134,8 @@ func (o *Options) needsOwnNodes(s *scenario.Scenario) error {
 		return nil
 	case len(s.Faults) > 0:
 		what = "kills and pauses nodes"
-	case s.Population.Pages > 0:
-		what = "imports a directory (population.pages)"
+	case s.Population.Pages > 0 && (o.Issuer == "" || len(o.Admin) == 0):
+		return fmt.Errorf("%s imports a directory for its pages into a test issuer's tenant: give --issuer and --admin, or set population.pages to 0", s.Name)
 	case s.Policy.Unlimited:
 		what = "lifts the quotas of publishes (policy.unlimited)"
 	case s.Population.Stored > s.Population.Users && s.Population.Virtual == 0:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
 
@@ -66,6 +67,21 @@ func localAddresses(text string) (local []netip.Addr, err error) {
 		err = fmt.Errorf("no interface of this machine has the address %s: add it, as with `ip address add`", text)
 	}
 	return local, err
+}
+
+// checkSourceFamily refuses an IPv4 source for a target with an IPv6 address, and the reverse.
+func (o *Options) checkSourceFamily() error {
+	for _, text := range o.Target {
+		u, err := url.Parse(text)
+		if err != nil {
+			continue // the targets are checked elsewhere
+		}
+		to, err := netip.ParseAddr(u.Hostname())
+		if i := slices.IndexFunc(o.addresses, func(a netip.Addr) bool { return a.Is4() != to.Is4() }); err == nil && i >= 0 {
+			return fmt.Errorf("--sources: %s cannot reach %s: use addresses of the target's IP version", o.addresses[i], to)
+		}
+	}
+	return nil
 }
 
 func hasAddress(x net.Addr, a netip.Addr) bool {

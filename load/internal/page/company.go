@@ -59,16 +59,16 @@ func NewCompany(users []identity.User, teamSize int) *Company {
 	return c
 }
 
-// Import turns on and fills each tenant's directory through a node's admin listener.
-func (c *Company) Import(ctx context.Context, admin string) error {
+// Import turns on and fills each tenant's directory through a node's admin listener. The token may be empty.
+func (c *Company) Import(ctx context.Context, admin, token string) error {
 	for _, t := range c.tenants {
 		file := []byte("id,displayName,mail,title,department\n")
 		for u := t.everybody.from; u < t.everybody.to; u++ {
 			file = fmt.Appendf(file, "%s,Person %07d,person%[2]d@example.com,Engineer,%s\n", c.users[u].MRI, u, c.teamOf[u].name)
 		}
-		err := send(ctx, http.MethodPut, admin+"/admin/v1/directory?enabled=true&tenant="+t.id, nil)
+		err := send(ctx, http.MethodPut, admin+"/admin/v1/directory?enabled=true&tenant="+t.id, token, nil)
 		if err == nil {
-			err = send(ctx, http.MethodPost, admin+"/admin/v1/directory/import?userColumn=id&tenant="+t.id, file)
+			err = send(ctx, http.MethodPost, admin+"/admin/v1/directory/import?userColumn=id&tenant="+t.id, token, file)
 		}
 		if err != nil {
 			return fmt.Errorf("import the directory of tenant %s: %w", t.id, err)
@@ -77,12 +77,14 @@ func (c *Company) Import(ctx context.Context, admin string) error {
 	return nil
 }
 
-func send(ctx context.Context, method, url string, body []byte) error {
+func send(ctx context.Context, method, url, token string, body []byte) error {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	req.Close = true
+	if req.Close = true; token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err

@@ -22,6 +22,7 @@ objectives:
   - false_offline == 0
   - unanswered == 0
   - unsent == 0
+  - ready.p99 <= 10s
   - bystanders.p99 <= 200ms
   # A page gets changes at most once a second.
   - received.p99 <= 2s
