@@ -97,6 +97,12 @@ func (s *stream) Flush() { s.ws.Flush() }
 // Ping implements actors.Conn.
 func (s *stream) Ping() { s.ws.Ping() }
 
+// The endpoint finds these methods by type assertions, so their loss would otherwise go unnoticed.
+var (
+	_, _ interface{ RoundTrip(done func()) } = (*stream)(nil), (*events)(nil)
+	_    interface{ OneWay() }               = (*events)(nil)
+)
+
 // RoundTrip is an optional method of actors.Conn.
 func (s *stream) RoundTrip(done func()) { s.ws.RoundTrip(done) }
 

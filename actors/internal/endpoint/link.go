@@ -16,7 +16,7 @@ import (
 // never calls two methods at once, except LastHeard. No method may block: output is buffered, and the connection closes
 // itself if the buffer overflows.
 //
-// Two methods are optional. RoundTrip(done func()) calls done, in any goroutine, once the client has shown that it
+// A Conn may have further methods. RoundTrip(done func()) calls done, in any goroutine, once the client has shown that it
 // has not left the connection. OneWay() marks a connection whose client cannot ping, and is therefore always pinged.
 type Conn interface {
 	// Welcome queues the answer to the hello. It is called once, before any other method of this interface.
