@@ -127,7 +127,7 @@ func (u *updater) check(v *Viewer, changes, counts bool) (found outcome) {
 		case !prompt && (!changes || w.revision == g.Revision()):
 		case !prompt && !counts && w.held && w.request.Window.Size == 0:
 			found |= heldCounts
-		case !v.ready():
+		case !v.ready(), v.seesNobody != v.conn.SeesNobody(): // a connection may learn what it sees as it becomes ready
 			v.watches = slices.Concat(v.watches[i:], v.watches[:i]) // so that a slow connection starves no watch
 			return found | postponed
 		case prompt:

@@ -9,6 +9,7 @@ import (
 	"rollcall/actors/internal/group"
 	"rollcall/internal/base/machine"
 	"rollcall/internal/directory/groupcount"
+	"rollcall/internal/testkit"
 )
 
 func TestCountsOfACrowdWaitUnlessARowChanges(t *testing.T) {
@@ -90,4 +91,32 @@ func TestLimitsHoldAPageForEachSocket(t *testing.T) {
 			t.Errorf("with %d GiB: %d rows for %d sockets", memory>>30, rows, sockets)
 		}
 	}
+}
+
+// learning is a connection that learns that its user does not hide at the moment when it is first asked for room.
+type learning struct {
+	actors.GroupConn
+	known bool
+}
+
+func (c *learning) SeesNobody() bool { return !c.known }
+
+func (c *learning) Ready() bool {
+	c.known = true
+	return true
+}
+
+func TestFirstFrameFollowsWhatAReadyConnectionSees(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		users := crowdOf(1)
+		newStaff(t, users, w)
+		w.MustPublish(users[0], w.Busy())
+		b := w.Board(Bob)
+		testkit.Must(t, w.NewGroupViewer(Bob, &learning{GroupConn: b}).Watch(actors.GroupRequest{Name: "a", Group: group.Everybody}))
+		Wait(groupPace)
+		b.Shows("1 Busy", "")
+		if _, times := b.Frames(); len(times) != 1 {
+			t.Errorf("%d frames, want none before the right one", len(times))
+		}
+	})
 }
