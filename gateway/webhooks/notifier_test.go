@@ -157,9 +157,10 @@ func neighbourOfTheDead(t *testing.T, n *node, alive *receiver) {
 	for _, state := range [][2]string{{"Busy", "InACall"}, {"Away", "Away"}, {"Available", "Available"}} {
 		n.set("alice", state[0], state[1])
 		alive.next(t)
+		testkit.Eventually(t, "a call to the other receiver hangs", func() bool { return dead.called() > 0 })
 	}
-	if calls := dead.called(); calls == 0 || calls > 8 {
-		t.Errorf("%d calls to a receiver that answers none, want 1 to 8", calls)
+	if calls := dead.called(); calls > 8 {
+		t.Errorf("%d calls to a receiver that answers none, want at most 8", calls)
 	}
 }
 
