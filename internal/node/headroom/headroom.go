@@ -17,9 +17,10 @@ const (
 	// The bounds of the headroom, in percent of the live heap. The upper one is Go's default.
 	least = 25
 	most  = 100
-	// busyRate is the rate of allocation, in bytes a second for each CPU, from which the headroom is greatest. A CPU marks
-	// about 1 GiB a second, so below this rate the collector takes about 1.5 % of the CPUs.
-	busyRate = 15 << 20
+	// busyRate is the rate of allocation, in bytes a second for each CPU, from which the headroom is greatest. A collection
+	// delays deliveries, and takes about a second for each GiB and CPU. So below this rate it runs for about 0.3 % of the
+	// time, which keeps it out of the 99th percentile.
+	busyRate = 5 << 19
 	// The rate is sampled at an interval, and the highest of the recent samples counts. So the headroom grows at once, and
 	// shrinks only after a calm period.
 	interval = time.Second
@@ -53,17 +54,28 @@ func Run(ctx context.Context) {
 	defer debug.SetGCPercent(debug.SetGCPercent(most))
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
+	adapt(ctx, tick.C)
+}
+
+// adapt samples the rate at each tick. It also looks after each collection, because a burst of logins would otherwise
+// cause about ten of them before the next tick.
+func adapt(ctx context.Context, ticks <-chan time.Time) {
 	var r rule
-	inForce, before, at := most, allocated(), time.Now()
+	inForce, before, at, collected := most, allocated(), time.Now(), nextCollection()
 	for {
+		percent, release, cpus := inForce, false, float64(runtime.GOMAXPROCS(0))
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-collected:
+			if collected = nextCollection(); float64(allocated()-before) >= busyRate*interval.Seconds()*cpus {
+				percent = most
+			}
+		case now := <-ticks:
+			total := allocated()
+			percent, release = r.next(float64(total-before) / now.Sub(at).Seconds() / cpus)
+			before, at = total, now
 		}
-		total, now := allocated(), time.Now()
-		percent, release := r.next(float64(total-before) / now.Sub(at).Seconds() / float64(runtime.GOMAXPROCS(0)))
-		before, at = total, now
 		if percent != inForce { // the call stops the world
 			debug.SetGCPercent(percent)
 			inForce = percent
@@ -72,6 +84,13 @@ func Run(ctx context.Context) {
 			debug.FreeOSMemory()
 		}
 	}
+}
+
+// nextCollection returns a channel that is closed after the next garbage collection.
+func nextCollection() <-chan struct{} {
+	done := make(chan struct{})
+	runtime.AddCleanup(new(*byte), func(c chan struct{}) { close(c) }, done) // a pointer never shares its allocation
+	return done
 }
 
 // allocated returns the bytes that the process has allocated since its start.

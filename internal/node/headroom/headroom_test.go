@@ -1,6 +1,16 @@
 package headroom
 
-import "testing"
+import (
+	"context"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"testing"
+	"time"
+
+	"rollcall/internal/testkit"
+)
 
 func TestHeadroomGrowsAtOnceAndShrinksAfterCalm(t *testing.T) {
 	var r rule
@@ -18,4 +28,26 @@ func TestHeadroomGrowsAtOnceAndShrinksAfterCalm(t *testing.T) {
 	}
 	step(0, least, true)
 	step(0, least, false)
+}
+
+func gcPercent() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+func TestBurstGetsTheHeadroomBeforeTheNextSample(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(most))
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	ticks := make(chan time.Time)
+	running.Go(func() { adapt(ctx, ticks) })
+	ticks <- time.Now().Add(time.Hour)
+	testkit.Eventually(t, "a calm process has the least headroom", func() bool { return gcPercent() == least })
+	testkit.Eventually(t, "a burst has the most", func() bool {
+		runtime.KeepAlive(make([]byte, busyRate*runtime.GOMAXPROCS(0)))
+		return gcPercent() == most
+	})
 }
