@@ -120,3 +120,30 @@ func TestFirstFrameFollowsWhatAReadyConnectionSees(t *testing.T) {
 		}
 	})
 }
+
+func TestHiddenChangeBesideHeldCountsDelaysNoFrame(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		users := crowdOf(group.CrowdSize)
+		shown, counted, hidden := users[0], users[1], users[2]
+		team := newStaff(t, users, w).team("sales", hidden)
+		w.MustPublish(hidden, blocking(Bob))
+		w.MustPublish(counted, w.Away())
+		b := w.Board(Bob)
+		testkit.Must(t, b.Watch(actors.GroupRequest{Name: "team", Group: team}))
+		Wait(groupPace)
+		b.Show(group.Everybody, groupcount.Window{Size: 1})
+		Wait(10 * time.Second)
+		w.MustPublish(shown, w.Busy())
+		Wait(groupPace)
+		w.MustPublish(counted, w.Busy()) // these counts are held, and then return to those that were sent
+		Wait(groupSoon)
+		w.MustPublish(counted, w.Away())
+		w.MustPublish(hidden, w.Busy())
+		Wait(groupPace)
+		w.MustPublish(shown, w.Away())
+		Wait(groupSoon)
+		if got := b.Rows()[0]; got != "p000000=Away" {
+			t.Errorf("the board still shows %s", got)
+		}
+	})
+}
