@@ -219,8 +219,8 @@ func appendShards(b []byte, parts []logPart) []byte {
 	return b
 }
 
-// ParsePosition decodes the result of Position.String. For any other input it returns an error that wraps
-// persistence.ErrToken.
+// ParsePosition decodes the result of Position.String. It ignores line breaks. For any other input it returns an error
+// that wraps persistence.ErrToken.
 func ParsePosition(s string) (Position, error) {
 	one, err := persistence.ParseToken(s)
 	if err == nil {

@@ -103,6 +103,7 @@ func TestInvalidPositionsAreRefused(t *testing.T) {
 func FuzzParsePosition(f *testing.F) {
 	f.Add("")
 	f.Add(written(logsOf(5, true)).String())
+	f.Add(written(logsOf(2, true)).String() + "\r\n")
 	f.Add(Position{many: written(mixed()).many, part: 1, at: 7}.String())
 	f.Fuzz(func(t *testing.T, s string) {
 		p, err := ParsePosition(s)
@@ -112,7 +113,7 @@ func FuzzParsePosition(f *testing.F) {
 			}
 			return
 		}
-		if p.String() != s {
+		if p.String() != strings.NewReplacer("\r", "", "\n", "").Replace(s) {
 			t.Fatalf("%q reads as %q", s, p.String())
 		}
 		shards := 0
