@@ -34,8 +34,12 @@ const (
 const (
 	heapGrowth     = 12 * mebibyte
 	handleGrowth   = 50
-	minTrendLength = 7 * soakGap // a shorter trend shows only the latest faults
+	minTrendLength = 5 * soakGap // a shorter trend shows only the latest faults
 )
+
+// warmUp is how long a new process takes to fill the token cache, the usage ledger and most of the actor registry.
+// They are bounded, but together larger than heapGrowth.
+const warmUp = 5 * soakGap
 
 // process identifies one run of a node, or the test itself.
 type process struct {
@@ -186,8 +190,8 @@ func latestSamples(samples []resourceSample) string {
 	return text
 }
 
-// trend compares the lowest values in the first and in the last quarter of a process's samples. Faults and flushes
-// raise the values for a while, but only a leak raises the lowest ones.
+// trend compares the lowest values in the first and in the last third of a process's samples after warmUp. Faults and
+// flushes raise the values for a while, but only a leak raises the lowest ones.
 type trend struct {
 	process
 	samples     int
@@ -215,8 +219,11 @@ func (m *resourceMeter) trends() (trends []trend) {
 	}
 	for _, p := range order {
 		all := series[p]
-		quarter := max(1, len(all)/4)
-		trends = append(trends, trend{p, len(all), all[len(all)-1].at.Sub(all[0].at), lowest(all[:quarter]), lowest(all[len(all)-quarter:])})
+		for warm := all[0].at.Add(warmUp); len(all) > 1 && all[0].at.Before(warm); {
+			all = all[1:]
+		}
+		third := max(1, len(all)/3)
+		trends = append(trends, trend{p, len(all), all[len(all)-1].at.Sub(all[0].at), lowest(all[:third]), lowest(all[len(all)-third:])})
 	}
 	return trends
 }

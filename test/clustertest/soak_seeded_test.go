@@ -26,7 +26,7 @@ func TestExcessiveResourceUseIsFound(t *testing.T) {
 func TestLeakIsFound(t *testing.T) {
 	find := func(change func(s *resourceSample, i float64)) []string {
 		var m resourceMeter
-		for i := range 40 {
+		for i := range 45 {
 			s := resourceSample{process: process{"n1", 1}, at: at(i * 60_000), heap: 30 * mebibyte}
 			change(&s, float64(i))
 			m.samples = append(m.samples, s, resourceSample{process: process{"n2", 2}}, resourceSample{process: process{"n3", 3}})
@@ -34,9 +34,10 @@ func TestLeakIsFound(t *testing.T) {
 		return leaks(m.trends(), 10)
 	}
 	expect(t, find(func(s *resourceSample, i float64) { s.heap += i * float64(int(i)%2) * mebibyte })) // peaks that pass
-	expect(t, find(func(s *resourceSample, i float64) { s.heap += i * mebibyte / 2 }), "heap 30.0 to 45.0 MiB")
-	expect(t, find(func(s *resourceSample, i float64) { s.goroutines = 3 * i }), "goroutines 0 to 90")
-	expect(t, find(func(s *resourceSample, i float64) { s.files = 3 * i }), "files 0 to 90")
+	expect(t, find(func(s *resourceSample, i float64) { s.heap += min(i, 15) * mebibyte }))            // caches that fill
+	expect(t, find(func(s *resourceSample, i float64) { s.heap += i * mebibyte * 2 / 3 }), "heap 40.0 to 53.3 MiB")
+	expect(t, find(func(s *resourceSample, i float64) { s.goroutines = 4 * i }), "goroutines 60 to 140")
+	expect(t, find(func(s *resourceSample, i float64) { s.files = 4 * i }), "files 60 to 140")
 	expect(t, find(func(s *resourceSample, _ float64) { s.name = "n2" }), "n1 was never sampled")
 }
 
