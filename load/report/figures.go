@@ -101,6 +101,9 @@ func (f Figure) value(v float64) string {
 	if f.Time {
 		return duration(v * float64(time.Second))
 	}
+	if f.Goal == "" {
+		return value(f.Metric, v)
+	}
 	return rounding.Format(f.Metric+" "+f.Goal, v, value)
 }
 
