@@ -2,7 +2,8 @@
 // to it, which would be counted as the page's work.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Readable, Writable } from 'node:stream';
@@ -90,7 +91,8 @@ export class Browser {
   async close(): Promise<void> {
     this.#child.kill();
     await this.#ended;
-    rmSync(this.#profile, { recursive: true, force: true, maxRetries: 10 });
+    // Chromium's child processes may still write files. Unlike rmSync, rm lists a folder again for each retry.
+    await rm(this.#profile, { recursive: true, force: true, maxRetries: 10 });
   }
 
   async #processes(): Promise<Process[]> {
