@@ -75,7 +75,7 @@ load-pictures: build test/e2e/node_modules/.package-lock.json ## take the pictur
 # Measurements.
 
 .PHONY: figures
-figures: ## measure a node built from the tree and rewrite the table of docs/performance.md; 12 minutes
+figures: ## measure a node built from the tree and rewrite the table of docs/performance.md; ten minutes
 	@tools/figures
 
 .PHONY: sizing
