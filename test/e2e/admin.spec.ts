@@ -122,7 +122,13 @@ test('a help desk finds out why a person is shown so, and locks them out', { tag
     await page.getByRole('link', { name: 'What is hot' }).click();
     await expect(region(page, 'Users')).toContainText('Alice Archer');
     await inspect(page, 'hot', 'dark');
-    await page.getByRole('link', { name: 'Alice Archer' }).click();
+    // The focus moves as the profile appears. Any later, it would be taken from where the operator has put it.
+    const focused = await page.getByRole('link', { name: 'Alice Archer' }).evaluate((link: HTMLElement) => new Promise((resolve) => {
+      const report = () => document.querySelector('.lookup') && resolve(document.activeElement!.tagName);
+      new MutationObserver(report).observe(document.body, { childList: true, subtree: true });
+      link.click();
+    }));
+    expect(focused).toBe('H2');
   });
 
   await test.step('disconnect and revoke, each after a confirmation', async () => {

@@ -1,6 +1,6 @@
 // The form that asks for an admin token. After a reload it signs in with the token that the tab has kept.
 
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Refusal, savedToken, signIn } from './api.js';
 import { Problem } from './parts.js';
 
@@ -24,7 +24,7 @@ export function SignIn({ ended }: { ended?: string }) {
     setProblem(sendable ? undefined : UNKNOWN);
     if (sendable) signIn(token).catch((error: Error) => setProblem(describe(error)));
   };
-  useEffect(() => {
+  useLayoutEffect(() => {
     document.title = 'Rollcall admin';
     field.current!.focus();
     if (text) submit();

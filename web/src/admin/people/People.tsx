@@ -1,6 +1,6 @@
 // The search for a person, beside the person who is chosen.
 
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { useStore } from '../../store.js';
 import { Initials } from '../../ui/Avatar.js';
 import { useAnswer } from '../api.js';
@@ -17,7 +17,7 @@ export function People() {
   const [asked, setAsked] = useState<{ text: string; tenant: string }>();
   const field = useRef<HTMLInputElement>(null);
   const [tenant, setTenant] = useState('');
-  useEffect(() => void (user || field.current!.focus()), []);
+  useLayoutEffect(() => void (user || field.current!.focus()), []);
   const submit = (event: Event) => {
     event.preventDefault();
     const text = field.current!.value.trim();

@@ -1,6 +1,6 @@
 // Everything about one person. It is read once and on request, because each reading is recorded in the audit log.
 
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Initials } from '../../ui/Avatar.js';
 import { hasRole, useAnswer } from '../api.js';
 import { clock } from '../format.js';
@@ -16,7 +16,7 @@ export function Profile({ user }: { user: string }) {
   const person = useAnswer(() => lookUp(user), [asked]).value?.people[0] ?? { user };
   const name = personName(person);
   const heading = useRef<HTMLHeadingElement>(null);
-  useEffect(() => heading.current!.focus(), []);
+  useLayoutEffect(() => heading.current!.focus(), []);
   return (
     <div class="stack">
       <div class="card panel">
