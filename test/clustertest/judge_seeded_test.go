@@ -31,6 +31,17 @@ func expect(t *testing.T, got []string, want ...string) {
 	}
 }
 
+func TestOnlyUnknownReadsAfterTwoLossesAreExcused(t *testing.T) {
+	p := &scene{down: map[string]bool{"n1": true, "n3": true}, dark: map[string]time.Time{"n1": at(1000), "n3": at(2000)}}
+	for read, want := range map[sight]bool{
+		{at: at(1500)}: false, {at: at(4000)}: true, {at: at(4000), state: away}: false, {at: at(20_000)}: false,
+	} {
+		if got := p.withheld(read); got != want {
+			t.Errorf("withheld(%+v) = %t, want %t", read, got, want)
+		}
+	}
+}
+
 func TestVersionGoingBackwardIsFound(t *testing.T) {
 	sights := []sight{
 		{watcher: 1, user: 2, version: 5}, {watcher: 1, user: 3, version: 4},

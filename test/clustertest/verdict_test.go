@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"rollcall/internal/testkit"
+	"rollcall/presence"
 )
 
 // healTime is how much longer the test waits for a state that is overdue, only to report when it came.
@@ -55,6 +57,7 @@ func (p *scene) correct(most time.Duration) error {
 	}
 	p.figures.moved = append(p.figures.moved, p.movedGaps()...)
 	back, fork := backward(p.record.sights), forked(p.record.sights)
+	p.record.reads = slices.DeleteFunc(p.record.reads, p.withheld)
 	read := backward(p.record.reads)
 	p.figures.back, p.figures.readBack = len(back)+len(fork), len(read)
 	p.figures.off = len(falseOffline(p.record.sights, p.mayVanish))
@@ -67,6 +70,21 @@ func (p *scene) correct(most time.Duration) error {
 	p.fault, p.last, p.heal = time.Time{}, time.Time{}, time.Time{}
 	p.touched, p.all = map[string]bool{}, false
 	return errors.Join(err, few(back), few(fork), few(read))
+}
+
+// withheldFor is how long a survivor may withhold users: until gossip has removed the dead, and it has asked again.
+const withheldFor = 8 * time.Second
+
+// withheld excuses a read that got PresenceUnknown just after the loss of two nodes. The survivor may have missed a block
+// that only those two stored.
+func (p *scene) withheld(read sight) bool {
+	lost := 0
+	for name := range p.down {
+		if since := read.at.Sub(p.dark[name]); since > 0 && since < withheldFor {
+			lost++
+		}
+	}
+	return lost > 1 && read.state.availability == presence.PresenceUnknown
 }
 
 // steady checks that no user was shown as offline, after faults in which some node always knows each device. If an
