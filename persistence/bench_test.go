@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/metrics"
 	"slices"
 	"strconv"
 	"sync"
@@ -234,6 +236,30 @@ func BenchmarkCommitBesideCompactions(b *testing.B) {
 	b.StopTimer()
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "commits/s")
 	b.ReportMetric(float64((cpu(b)-began).Microseconds())/float64(b.N), "cpu-us/commit")
+}
+
+// BenchmarkPeakHeap reports the largest live heap while a store grows. The peaks come from the buffers of compactions.
+func BenchmarkPeakHeap(b *testing.B) {
+	cfg := persistence.Config{Dir: b.TempDir(), Ballast: -1}
+	s := OpenStore(b, cfg)
+	filled := make(chan struct{})
+	go func() {
+		defer close(filled)
+		fill{commits: b.N, users: 1_000_000, inFlight: 4096, announced: true}.run(b, s)
+	}()
+	var peak uint64
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	for {
+		select {
+		case <-time.After(200 * time.Millisecond):
+			runtime.GC()
+			metrics.Read(live)
+			peak = max(peak, live[0].Value.Uint64())
+		case <-filled:
+			b.ReportMetric(float64(peak>>20), "peak-MiB")
+			return
+		}
+	}
 }
 
 // diskBytes counts allocated blocks: Badger's logs are sparse.
