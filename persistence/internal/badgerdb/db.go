@@ -64,9 +64,11 @@ func (cfg Config) Options() badger.Options {
 	o.Compression = options.None       // compression needs the block cache, whose memory has no firm bound
 	o.BlockCacheSize = 0
 	o.IndexCacheSize = 0
-	// These sizes halve the writes and CPU time of compactions when a million users are stored.
-	o.BaseTableSize = 8 << 20
-	o.BaseLevelSize = 128 << 20
+	// A compaction builds up to 18 tables at once, each in a buffer of up to six times its size. Tables have one size on
+	// all levels, so that this memory does not grow with the store.
+	o.BaseTableSize = 4 << 20
+	o.TableSizeMultiplier = 1
+	o.BaseLevelSize = 128 << 20 // a smaller base level adds a level, and with it writes and CPU time
 	o.ValueLogFileSize = 64 << 20
 	if cfg.MemTable > 0 {
 		o.ValueLogFileSize = 1 << 20
@@ -91,6 +93,7 @@ type DB struct {
 	wal         logSync
 	snapshots   snapshots
 	compactions *compactionGuard
+	buffers     tableBuffers
 	tables      atomic.Int64
 
 	flattening    sync.Mutex // held during Badger's Flatten, which must not run twice at once; guards flattenWanted
@@ -127,6 +130,9 @@ func Open(cfg Config, id datadir.Identity) (*DB, error) {
 	}
 	log.running.Store(true)
 	d.Badger = db
+	if d.buffers, err = tableBuffersOf(db); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
 	if err := d.claim(); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
@@ -153,12 +159,14 @@ func (d *DB) claim() error {
 // Tables returns the number of table files at the last Audit.
 func (d *DB) Tables() int { return int(d.tables.Load()) }
 
-// Audit counts the table files, and fails the store if one has bypassed manifestHook. Call it periodically.
+// Audit counts the table files, fails the store if one has bypassed manifestHook, and frees idle table buffers. Call it
+// periodically, and not during or after Close.
 func (d *DB) Audit() {
 	if ids, err := TableIDs(d.dir); err == nil {
 		d.tables.Store(int64(len(ids)))
 	}
 	d.compactions.audit()
+	d.buffers.free()
 }
 
 // Close closes Badger, which converts its write-ahead log into tables. Close first marks the directory as closed, so
