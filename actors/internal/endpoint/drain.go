@@ -51,6 +51,7 @@ type drain struct {
 	Drain
 	interval time.Duration   // the time between two waves
 	size     int             // the number of endpoints in a full wave
+	due      time.Time       // when the last client should be told to move; zero if the drain has no deadline
 	pending  []*endpoint     // the endpoints whose clients have not been told to move
 	moving   []movedEndpoint // the endpoints whose clients are in transit, oldest first
 	moved    atomic.Int64
@@ -66,6 +67,9 @@ type movedEndpoint struct {
 // connection is left or ctx ends.
 func (g *Gateway) MoveEndpoints(ctx context.Context, d Drain) (moved int, err error) {
 	m := newMoves(d)
+	if deadline, ok := ctx.Deadline(); ok {
+		m.due = deadline.Add(-time.Until(deadline) / 5) // the reserve is for late waves, and for connections to close
+	}
 	m.pending = g.endpoints.refuse()
 	for _, e := range m.pending {
 		e.mailbox.PostOwn(connectionMove{stay: true})
@@ -79,7 +83,7 @@ func (g *Gateway) MoveEndpoints(ctx context.Context, d Drain) (moved int, err er
 			return m.stopped(ctx, g.endpoints.connectedCount())
 		}
 		m.moving = g.endpoints.stillMoving(m.moving, time.Now().Add(-arrivalTime))
-		m.wave(m.allowed(ctx))
+		m.wave(m.allowed())
 		left := g.endpoints.connectedCount()
 		if m.Progress != nil {
 			m.Progress(int(m.moved.Load()), left)
@@ -101,17 +105,15 @@ func newMoves(d Drain) *drain {
 }
 
 // allowed returns how many clients the next wave may move. Normally that is a full wave. If PerSecond/2 or more clients
-// have not reached their new gateway yet, it is just enough to finish before the deadline of ctx, or 0 if there is no
-// deadline.
-func (m *drain) allowed(ctx context.Context) int {
+// have not reached their new gateway yet, it is just enough to finish by m.due, or 0 if there is no deadline.
+func (m *drain) allowed() int {
 	if len(m.moving) < max(m.PerSecond/2, 1) {
 		return m.size
 	}
-	until, bounded := ctx.Deadline()
-	if !bounded {
+	if m.due.IsZero() {
 		return 0
 	}
-	waves := int(time.Until(until) * 4 / 5 / m.interval) // keep a fifth of the time in reserve
+	waves := int(time.Until(m.due) / m.interval)
 	return min(len(m.pending)/max(waves, 1)+1, m.size)
 }
 

@@ -113,6 +113,21 @@ func TestWavesWaitForArrivals(t *testing.T) {
 	}
 }
 
+// The reserve is for late waves and for the last connections to close. With few clients, rounding up provides it.
+func TestSlowedDrainKeepsAFifthOfItsTimeInReserve(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		all := w.Crowd(2000)
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		began := time.Now()
+		moved, err := w.MoveEndpoints(ctx, actors.Drain{Hint: elsewhere})
+		if took := time.Since(began); err != nil || moved != len(all) || took < 3800*time.Millisecond || took > 4100*time.Millisecond {
+			t.Errorf("%d moved within %s, %v, want %d within about 4 of the 5 s", moved, took, err, len(all))
+		}
+	})
+}
+
 // A moved device has its tenant's grace to come back somewhere else, and takes
 // what it watches with it.
 func TestMovedSessionsAreNotEnded(t *testing.T) {
