@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -119,16 +120,20 @@ func (p *scene) mend(n *node) error {
 func (p *scene) stop(n *node, tell func() error) error {
 	p.begin(n)
 	p.down[n.name] = true
-	began := time.Now()
+	began, logged := time.Now(), len(n.text()) // the log may have the drains of earlier processes
 	if err := tell(); err != nil {
 		return err
 	}
 	err := n.wait(drainTime + 10*time.Second)
 	p.figures.drain = max(p.figures.drain, time.Since(began))
-	if err == nil && !drainDone.Match(n.text()) {
+	text := n.text()[logged:]
+	if err == nil && !drainDone.Match(text) {
 		err = fmt.Errorf("%s has ended before it had handed over everything", n.name)
 	}
-	return err
+	if err != nil {
+		return fmt.Errorf("%w; the end of its drain: %s", err, cmp.Or(string(drainOver.Find(text)), "not logged"))
+	}
+	return nil
 }
 
 // start starts nodes one after the other, with a pause between, and waits until

@@ -128,7 +128,10 @@ func unanswered(refusals map[string]int, unheard int64) (out []string) {
 
 var death = regexp.MustCompile(`"msg":"a member is gone",.*"member":"([^"]*)","state":"dead"`)
 
-var drainDone = regexp.MustCompile(`"msg":"drain is over",.*"done":true`)
+var (
+	drainOver = regexp.MustCompile(`"msg":"drain is over",.*`)
+	drainDone = regexp.MustCompile(`"msg":"drain is over",.*"done":true`)
+)
 
 // falseDeaths counts how often a node took another one for dead, neither of which
 // had been ended or silenced.
