@@ -115,6 +115,62 @@ func TestSleepingDeviceGoesOfflineUntilItWakes(t *testing.T) {
 	})
 }
 
+// A request that the owner answers after its device has left must not give the session a whole lease.
+func TestLateAnswerDoesNotExtendTheGracePeriod(t *testing.T) {
+	requests := map[string]struct {
+		held string // the method of the store that delays the answer
+		send func(w *World) *Device
+	}{
+		"a hello that takes the session over": {"load watch", func(w *World) *Device { return w.Connect(Bob, "phone") }},
+		"queued publishes": {"commit", func(w *World) *Device {
+			d := w.Connect(Bob, "phone")
+			d.QueueStates(1, 2)
+			return d
+		}},
+	}
+	departures := map[string]func(*actors.Link) error{
+		"closes": func(l *actors.Link) error { l.Closed(); return nil },
+		"sleeps": func(l *actors.Link) error { return l.Sleep(true) },
+	}
+	for request, r := range requests {
+		for departure, leave := range departures {
+			t.Run(request+"/"+departure, func(t *testing.T) {
+				Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+					store := Refusing(w, m)
+					w.MustPublish(Bob, DeviceState(presence.Away, presence.ActAway))
+					watcher := w.Connect(Alice, "desk")
+					watcher.Add(Bob)
+					store.Hold(r.held)
+					if err := leave(r.send(w).Link); err != nil {
+						t.Fatal(err)
+					}
+					Wait(3 * time.Second)
+					store.Release()
+					Wait(12*time.Second - TickSlack)
+					watcher.Wants(Bob, presence.Away, presence.ActAway)
+					Wait(2 * TickSlack)
+					watcher.Wants(Bob, presence.Offline, presence.ActOffline)
+				})
+			})
+		}
+	}
+}
+
+// A publish over HTTP is a sign of life, also while the endpoint has no connection.
+func TestPublishWithoutAConnectionGetsAWholeLease(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		watcher := w.Connect(Alice, "desk")
+		watcher.Add(Bob)
+		w.Connect(Bob, "phone").Link.Closed()
+		Wait(20 * time.Second)
+		if _, err := w.PublishAt(t.Context(), Bob, []string{"phone"}, DeviceState(presence.Away, presence.ActAway)); err != nil {
+			t.Fatal(err)
+		}
+		Wait(env.LeaseTime - TickSlack)
+		watcher.Wants(Bob, presence.Away, presence.ActAway)
+	})
+}
+
 // An owner of release 0.1.0 expects a renewal within 30 s if it does not know the device's gateway.
 func TestLeasesAreRenewedSoonerForTheFirstRelease(t *testing.T) {
 	testkit.Slow(t)

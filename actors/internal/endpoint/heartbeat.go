@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -73,6 +74,9 @@ func (c *connection) silent() bool { return !c.silentSince.IsZero() }
 // absent reports whether the device is asleep or silent, although its connection is open.
 func (c *connection) absent() bool { return c.silent() || !c.sleptAt.IsZero() }
 
+// left reports whether the device has lost its connection or sleeps.
+func (c *connection) left() bool { return c.conn == nil || !c.sleptAt.IsZero() }
+
 // ending returns why the device is absent, or ending.Unknown if it is present. Sleep and silence go first, because the
 // connection often ends as their result.
 func (c *connection) ending() endcause.Cause {
@@ -143,10 +147,10 @@ func (c *connection) onSilence(m silence) {
 	}
 }
 
-// leaseEnd returns when the device's session should end if the connection is lost now.
+// leaseEnd returns when the session of a device that is disconnected or absent should end.
 func (c *connection) leaseEnd(now time.Time) time.Time {
 	grace := c.endpoint.gw.Policies.Of(c.endpoint.key.User.Tenant).Grace
-	until := now.Add(grace)
+	until := cmp.Or(c.lostAt, now).Add(grace)
 	if !c.sleptAt.IsZero() {
 		until = c.sleptAt.Add(grace)
 	} else if c.silent() {

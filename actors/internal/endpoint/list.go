@@ -99,10 +99,14 @@ func (ws *endpointWatches) onList(m listAnswer) {
 		ws.reply(m.watch, Answer{Watching: len(targets), Refused: ws.names(refused), OfWatch: true})
 	}
 	// If the owner has a session that this endpoint does not know of, the device published it through another gateway.
-	// This endpoint renews it from now on.
+	// This endpoint renews it from now on. The device may have left before the answer came.
 	if m.watch == nil && m.answer.Session && !e.session.alive {
 		e.session.alive = true
-		e.session.lease(e.gw.Now().Add(env.LeaseTime + PingEvery))
+		if now := e.gw.Now(); e.client.left() {
+			e.session.lease(e.client.leaseEnd(now))
+		} else {
+			e.session.lease(now.Add(env.LeaseTime + PingEvery))
+		}
 	}
 	if !m.withoutList && !ws.unstored {
 		ws.adopt(targets, m.watch == nil)

@@ -278,7 +278,8 @@ type devicePublish struct {
 	write.Outgoing
 	// session is the change of the device's session that this publish makes, or nil. Only the endpoint's actor may read
 	// it.
-	session *publishedSession
+	session   *publishedSession
+	connected bool // the client had a connection when it published; a publish over HTTP needs none
 }
 
 // queuedPublish is a publish in the queue, with the callback for its answer.
@@ -329,7 +330,7 @@ func (d *deviceSession) send(w order.Write, p devicePublish, wanted func() bool,
 		done(nil, err)
 		return
 	}
-	p.Gateway, p.Attached = e.gw.Node.Name, e.client.openedAt
+	p.Gateway, p.Attached, p.connected = e.gw.Node.Name, e.client.openedAt, e.client.conn != nil
 	d.queue.lastID = max(d.queue.lastID+1, uint64(e.gw.Now().UnixMicro()))
 	p.ID = d.queue.lastID
 	q := &queuedPublish{devicePublish: p, write: w, wanted: wanted, done: done}
@@ -363,9 +364,10 @@ func (d *deviceSession) sendNow(q *queuedPublish) {
 
 // publishDone reports the outcome of a publish to the endpoint, which then sends the next one.
 type publishDone struct {
-	session *publishedSession // nil if the publish did not change the session
-	refused bool
-	stamp   presence.Stamp
+	session   *publishedSession // nil if the publish did not change the session
+	connected bool              // see devicePublish
+	refused   bool
+	stamp     presence.Stamp
 }
 
 // outcome converts the owner's answer to a publishDone. A timeout does not count as a refusal, because the change may
@@ -376,13 +378,17 @@ func (p *devicePublish) outcome(answer *messages.Published, err error) publishDo
 		err = answer.GetError().Err()
 	}
 	return publishDone{
-		session: p.session, refused: err != nil && !errors.Is(err, messages.ErrTimeout) && !p.Again,
+		session: p.session, connected: p.connected, refused: err != nil && !errors.Is(err, messages.ErrTimeout) && !p.Again,
 		stamp: presence.Stamp{Version: presence.Version(answer.GetStamp()), Node: answer.GetStampNode()},
 	}
 }
 
 func (d *deviceSession) onPublishDone(m publishDone) {
 	d.onOutcome(m)
+	// The publish carries a whole lease, and may have reached the owner after the request that shortened the lease.
+	if e := d.endpoint; m.session != nil && m.connected && d.alive && e.client.left() {
+		d.lease(e.client.leaseEnd(e.gw.Now()))
+	}
 	d.queue.busy = false
 	if w := d.queue.waiting; len(w) > 0 {
 		d.queue.waiting = w[1:]
