@@ -156,6 +156,29 @@ func TestLateAnswerDoesNotExtendTheGracePeriod(t *testing.T) {
 	}
 }
 
+// A bye ends a session that came through another gateway, also before the owner has told the endpoint of it.
+func TestByeRightAfterTheHelloEndsTheSession(t *testing.T) {
+	for name, id := range map[string]uint64{"with an id": 1, "without an id": 0} {
+		t.Run(name, func(t *testing.T) {
+			Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+				store := Refusing(w, m)
+				w.MustPublish(Bob, DeviceState(presence.Away, presence.ActAway))
+				watcher := w.Connect(Alice, "desk")
+				watcher.Add(Bob)
+				watcher.Wants(Bob, presence.Away, presence.ActAway)
+				store.Hold("load watch")
+				if err := w.Connect(Bob, "phone").Link.Bye(id); err != nil {
+					t.Fatal(err)
+				}
+				Wait(time.Second)
+				store.Release()
+				Wait(time.Second)
+				watcher.Wants(Bob, presence.Offline, presence.ActOffline)
+			})
+		})
+	}
+}
+
 // A publish over HTTP is a sign of life, also while the endpoint has no connection.
 func TestPublishWithoutAConnectionGetsAWholeLease(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
