@@ -16,42 +16,46 @@ import (
 // replicatedCommit carries another node's commit, which replication has already stored on this node.
 type replicatedCommit struct{ commit persistence.Commit }
 
-// onReplicated merges a commit that another owner of this user has made. If the merged state equals the state that the
+// mergeCommit merges a commit that another owner of this user has made. If the merged state equals the state that the
 // other owner announced, this node adopts that owner's version. Otherwise it commits and announces the merged state
-// under a new version.
-func (u *user) onReplicated(c persistence.Commit) {
+// under a new version. The watchers' views are decided again if recheck is set, or if the commit has a new block.
+func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 	r := &u.record
 	now := u.owner.Now()
 	r.maybeLost = r.maybeLost || u.owner.Strict()
 	alive := u.devices.aliveSessions(nil, nil, now)
 	r.noteUse()
-	blocked := false
 	for _, e := range c.Elements {
 		kind, _ := e.Key.Split()
 		if kind == presence.KindWatch {
 			continue // watch lists are not kept in memory
 		}
 		news := r.merge(u.devices.withGrace(e, now), now)
-		blocked = blocked || news && e.Key.Choice()
+		recheck = recheck || news && e.Key.Choice()
 	}
 	if restored := u.devices.restoreSessions(alive, now); len(restored) > 0 {
 		u.commit(&pendingCommit{elements: restored})
 	}
+	announce := false
 	if c.Version != 0 {
 		r.advance(c.Version, now)
-		u.follow(c, now)
+		announce = u.follow(c, now)
 	}
-	if blocked {
-		u.watchers.recheck()
+	if recheck {
+		u.watchers.recheck() // before the announcement, which a watcher may no longer see
+	}
+	if announce {
+		u.watchers.announce(cause{})
 	}
 	u.settle(now)
 }
 
-// follow adopts another owner's newer version and state, provided that the local record yields the same state.
-func (u *user) follow(c persistence.Commit, now time.Time) {
+// follow adopts another owner's newer version and state, provided that the local record yields the same state. It
+// reports whether the caller must announce that state.
+func (u *user) follow(c persistence.Commit, now time.Time) (announce bool) {
 	r := &u.record
 	if c.Version <= r.version {
-		return
+		return false
 	}
 	if f := r.pending; f != nil {
 		switch {
@@ -64,20 +68,21 @@ func (u *user) follow(c persistence.Commit, now time.Time) {
 			// would keep outbidding each other's version forever.
 			f.state, f.version, f.announced = c.State, c.Version, true
 		}
-		return
+		return false
 	}
 	state, _ := r.aggregateAfter(now, c.State)
 	if state.Visible(c.State) {
 		// The local record yields a visibly different state than the other owner's, so that owner's version is not
 		// adopted. The caller goes on to commit and announce any change of the local state.
-		return
+		return false
 	}
 	r.state, r.version = c.State, c.Version
-	u.watchers.announce(cause{})
+	return true
 }
 
 // refreshed merges a newly read copy into the record in memory. It runs after this process has been paused or members
-// have joined, because other nodes may have served the user meanwhile.
+// have joined, because other nodes may have served the user meanwhile. It decides the watchers' views again, because a
+// policy may have changed during the read.
 func (u *user) refreshed(l persistence.Loaded, now time.Time) {
 	r := &u.record
 	until := u.devices.leaseGrace(now)
@@ -87,11 +92,11 @@ func (u *user) refreshed(l persistence.Loaded, now time.Time) {
 		}
 	}
 	r.GraceActivity(r.state, now, until, r.policy().Rules.IdleAfter)
-	if l.Found {
-		u.onReplicated(persistence.Commit{
-			User: r.id, Elements: l.Record.Elements(), State: l.State, Version: l.Version,
-		})
+	if !l.Found {
+		u.watchers.recheck()
+		return
 	}
+	u.mergeCommit(persistence.Commit{User: r.id, Elements: l.Record.Elements(), State: l.State, Version: l.Version}, true)
 }
 
 // merge merges an element from another owner, and reports whether the result must be stored. If only the lease of the
@@ -155,8 +160,8 @@ func (u *user) onOthersAnswered(m othersAnswered) {
 		return
 	}
 	w.blocksUnknown = false
-	u.refreshed(m.user, u.owner.Now())
 	w.releaseAll()
+	u.refreshed(m.user, u.owner.Now())
 }
 
 // onAdopt merges the final state from the user's previous owner, and answers once the changes are stored. After a clean

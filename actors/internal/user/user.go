@@ -150,7 +150,7 @@ func (u *user) whenLoaded(ctx actor.Context) {
 	case *messages.Adopt:
 		u.onAdopt(ctx, m)
 	case replicatedCommit:
-		u.onReplicated(m.commit)
+		u.mergeCommit(m.commit, false)
 	case movedOn:
 		u.onMovedOn(m)
 	case askOthers:
@@ -252,7 +252,7 @@ func (u *user) whileLoading(ctx actor.Context) {
 		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
 	case movedOn:
 		u.renames.moving = false // followRenames begins anew after the read
-	case cluster.Idle, *messages.Recheck: // discarded, because loading checks for changes anyway
+	case cluster.Idle, *messages.Recheck: // discarded, because every read ends with a check for changes and of the views
 	case tick:
 		if u.loading.failed {
 			u.load(loading{waiting: u.loading.waiting, afterFailure: u.loading.afterFailure, refresh: u.loading.refresh})

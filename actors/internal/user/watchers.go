@@ -269,9 +269,13 @@ func (w *watchers) registrations() []*messages.Register {
 		g := &w.gateways[i]
 		for _, one := range g.watchers {
 			viewer := g.gateway.viewers.at(one.endpoint)
+			have := min(w.shownVersion(viewer, one.view), g.sent)
+			if w.decide(viewer) != one.view {
+				return nil // have may be the version of a new policy, which this watcher has not been sent
+			}
 			list = append(list, &messages.Register{
 				Viewer: messages.FromUser(viewer), Gateway: g.gateway.name, Endpoint: one.endpoint,
-				Have: uint64(min(w.shownVersion(viewer, one.view), g.sent)), Newest: uint64(g.sent),
+				Have: uint64(have), Newest: uint64(g.sent),
 			})
 		}
 	}
