@@ -57,6 +57,9 @@ func (h *hidden) settle(before *world, after string) {
 					return err
 				}
 			}
+			if l.windowFull() {
+				continue // it is judged once it acknowledges again
+			}
 			for _, p := range h.world.people {
 				if problem := h.wrong(h.world, l.who, p, l.shows(p), false); problem != "" {
 					return fmt.Errorf("%s, after %s: %s", l, after, problem)

@@ -17,8 +17,8 @@ import (
 )
 
 // TestClusterHidden makes random changes of states, blocks and policies at three nodes, of which one is restarted and
-// one killed. After each change, every surface of every node must agree with a plain model. Until then, a viewer may get
-// only the old or the new state.
+// one killed, and all are paused. After each change, every surface of every node must agree with a plain model. Until
+// then, a viewer may get only the old or the new state.
 func TestClusterHidden(t *testing.T) {
 	net := newNetwork(t)
 	began := time.Now()
@@ -105,6 +105,7 @@ func (h *hidden) play() {
 	}
 	for _, part := range []func(){
 		h.turns, h.late, h.turns, func() { h.without(syscall.SIGTERM) }, h.turns, h.late, func() { h.without(syscall.SIGKILL) }, h.turns,
+		h.paused,
 	} {
 		if len(h.found) > 0 {
 			return
@@ -173,6 +174,25 @@ func (h *hidden) without(s syscall.Signal) {
 		h.t.Fatal(err)
 	}
 	h.settle(h.world, back.name+" is back")
+}
+
+// paused hides a tenant right after all nodes have been paused, when each owner has to read its users again.
+func (h *hidden) paused() {
+	for _, tenant := range h.tenants {
+		h.take(h.world.decreeing(tenant, terms{Federation: "open"}))
+	}
+	signal := func(s syscall.Signal) {
+		for _, n := range h.cluster.nodes {
+			if err := n.signal(s); err != nil {
+				h.t.Fatal(err)
+			}
+		}
+	}
+	progress("all nodes are paused")
+	signal(syscall.SIGSTOP)
+	time.Sleep(1300 * time.Millisecond) // a node notices a pause of over a second
+	signal(syscall.SIGCONT)
+	h.take(h.world.decreeing(pickOne(h.random, h.tenants...), terms{Federation: "allowList"}))
 }
 
 // late hides a user from a viewer while a new state is on its way there. Half of the connections are resumed, and the

@@ -17,6 +17,7 @@ import (
 
 	"rollcall/messages"
 	"rollcall/test/clustertest/calls"
+	"rollcall/trouter"
 )
 
 // The surfaces that tell of changes.
@@ -279,6 +280,13 @@ func (l *lookout) setDeaf(deaf bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.deaf, l.again = deaf, 0
+}
+
+// windowFull reports whether a deaf lookout has left so many batches unacknowledged that the node sends no new ones.
+func (l *lookout) windowFull() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.deaf && l.last-l.seq >= trouter.MaxWindow
 }
 
 // toldAgain tells whether something that was not acknowledged has come again.
