@@ -226,7 +226,7 @@ func TestHandoverEndsWhileAMemberIsSuspected(t *testing.T) {
 		both.Go(func() { b.shards.onHandoffEnd("a", &messages.HandoffEnd{Shard: uint32(u.Shard())}) })
 		both.Go(func() { b.calls.reroute("c") })
 		both.Wait()
-		if !b.actors.HasActive(u.Shard()) {
+		if b.actors.ActiveIn(u.Shard(), 1) == 0 {
 			t.Error("the kept call has not reached its actor")
 		}
 		close(a.block)

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/cluster/topology"
@@ -16,7 +17,8 @@ import (
 
 const (
 	handoffWorkers = 32                     // shards that are handed over concurrently
-	busyWorkers    = 4                      // how many of the shards being handed over may have active actors
+	handoffSlots   = 64                     // shared by the shards with active actors that are being handed over
+	slotsPerShard  = 16                     // the most slots that one shard takes
 	askTime        = 2 * time.Second        // timeout of a request to the new owner
 	agreementTime  = 2 * time.Second        // longest wait for all members to have this node's table
 	handoffTime    = time.Minute            // timeout of one shard's handoff
@@ -34,9 +36,9 @@ type rebalancer struct {
 	stop      context.CancelFunc
 	once      sync.Once
 	wg        sync.WaitGroup
-	informed  map[string]uint64 // by member id: the shards.generation at which that member last got this node's list of held shards
-	disagreed time.Time         // when members began to disagree about the table; zero while they agree
-	busy      chan struct{}     // semaphore that limits the concurrent handoffs of shards with activations
+	informed  map[string]uint64   // by member id: the shards.generation at which that member last got this node's list of held shards
+	disagreed time.Time           // when members began to disagree about the table; zero while they agree
+	slots     *semaphore.Weighted // has handoffSlots
 	doing     atomic.Int64
 	done      atomic.Int64
 	users     atomic.Int64
@@ -45,7 +47,7 @@ type rebalancer struct {
 
 func (r *rebalancer) start(n *Node) {
 	r.node, r.kick, r.informed = n, make(chan struct{}, 1), map[string]uint64{}
-	r.busy = make(chan struct{}, busyWorkers)
+	r.slots = semaphore.NewWeighted(handoffSlots)
 }
 
 func (r *rebalancer) begin() {
@@ -230,9 +232,17 @@ func (r *rebalancer) handOver(ctx context.Context, t *topology.Table, shard uint
 	n := r.node
 	r.doing.Add(1)
 	defer r.doing.Add(-1)
-	if n.actors.HasActive(shard) {
-		r.busy <- struct{}{}
-		defer func() { <-r.busy }()
+	if active := n.actors.ActiveIn(shard, slotsPerShard); active > 0 {
+		// A leaving node has a deadline, and a handoff takes several round trips however small the shard is. So its
+		// shards take only one slot for each actor.
+		slots := int64(slotsPerShard)
+		if n.shards.leaving() {
+			slots = int64(active)
+		}
+		if err := r.slots.Acquire(ctx, slots); err != nil {
+			return err
+		}
+		defer r.slots.Release(slots)
 		if n.hooks.PaceHandoff != nil && !n.shards.leaving() {
 			if err := n.hooks.PaceHandoff(ctx); err != nil {
 				return err

@@ -290,3 +290,56 @@ func TestRequestFailsIfNoOwnerAcceptsIt(t *testing.T) {
 		}
 	})
 }
+
+// A drain has a deadline, so it moves many small shards at once. Large shards, and those for a joining node, move four at
+// a time.
+func TestConcurrentHandoffsFollowTheSizeOfTheShards(t *testing.T) {
+	for name, c := range map[string]struct {
+		members      string
+		perShard     int
+		wantInFlight int
+	}{
+		"a drain of small shards": {"a-", 1, 32},
+		"a drain of large shards": {"a-", 20, 4},
+		"a join":                  {"a", 1, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inNetwork(t, func(t *testing.T, w *network) {
+				a := w.add("a", 1)
+				w.members("a", "a")
+				w.settled("a")
+				const shards = 128
+				active := map[uint16]int{}
+				for i, left := 0, shards*c.perShard; left > 0; i++ {
+					if u := userN(i); u.Shard() < shards && active[u.Shard()] < c.perShard {
+						testkit.Must(t, a.Tell(User(u), &messages.Published{}))
+						active[u.Shard()]++
+						left--
+					}
+				}
+				var mu sync.Mutex
+				inFlight, most := 0, 0
+				count := func(n int) {
+					mu.Lock()
+					defer mu.Unlock()
+					inFlight += n
+					most = max(most, inFlight)
+				}
+				a.hooks.Handoff = func(ctx context.Context, shard uint16, active []*Mailbox) (int, error) {
+					if len(active) > 0 {
+						count(1)
+						defer count(-1)
+						time.Sleep(100 * time.Millisecond)
+					}
+					return a.handOff(ctx, shard, active)
+				}
+				w.add("b", 1)
+				w.members("a b", c.members, "b")
+				w.settled("a", "b")
+				if most != c.wantInFlight {
+					t.Errorf("up to %d shards with users were moved at once, want %d", most, c.wantInFlight)
+				}
+			})
+		})
+	}
+}

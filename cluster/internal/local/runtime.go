@@ -337,17 +337,20 @@ func (r *Runtime) Release(shard uint16, stopAccepting func()) (active []*Mailbox
 	return active
 }
 
-// HasActive reports whether any actor of a shard is in memory on this node.
-func (r *Runtime) HasActive(shard uint16) bool {
+// ActiveIn returns how many actors of a shard are in memory on this node. It stops counting at limit.
+func (r *Runtime) ActiveIn(shard uint16, limit int) (n int) {
 	s := r.dir.slot(shard)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for a := range s.mailboxes {
+		if n == limit {
+			break
+		}
 		if a.Shard() == shard {
-			return true
+			n++
 		}
 	}
-	return false
+	return n
 }
 
 // Each calls f for every activation of a kind. No lock is held while f runs.
