@@ -111,13 +111,22 @@ func (s *soak) run() {
 // timedVerbs have deadlines that only a machine with spare CPU meets.
 var timedVerbs = []string{"start", "stop", "drain", "broken", "fill", "free"}
 
+// mayOverrun reports whether a step may miss its deadline. A drain of today's program may not, except in the short form,
+// which runs beside other tests.
+func (s *soak) mayOverrun(st step) bool {
+	if (st.verb == "stop" || st.verb == "drain") && s.plan.length > shortSoak {
+		return s.cluster.releases[st.names[0]] != ""
+	}
+	return slices.Contains(timedVerbs, st.verb)
+}
+
 // perform plays all steps, also after one has failed. What a timed step leaves undone is judged by recovered.
 func (s *soak) perform(steps []step) {
 	for _, st := range steps {
 		err := s.do(st)
 		switch {
 		case err == nil:
-		case slices.Contains(timedVerbs, st.verb):
+		case s.mayOverrun(st):
 			s.overruns++
 			progress("soak: %s: %s overran: %v", s.label, st, err)
 		default:
