@@ -243,9 +243,9 @@ func (e *endpoint) signOut() {
 	e.signedOut.Store(true)
 	conn, gateway, openedAt := e.client.conn, e.gw.Node.Name, e.client.openedAt
 	var writes []write.Request
-	// A person's session is cleared even if this endpoint knows of none, because the device may have published one
-	// through another gateway.
-	if e.session.alive || !e.key.User.Application() {
+	// A client that signs out has its session cleared even if this endpoint knows of none, because the device may have
+	// published one through another gateway.
+	if e.session.alive || m.fromClient && !e.key.User.Application() {
 		end := e.session.publication(presence.Mutation{Op: presence.Clear, Key: presence.SessionKey(e.key.ID)}, e.gw.Now())
 		writes = append(writes, end.Message)
 	}

@@ -10,6 +10,7 @@ import (
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
+	"rollcall/internal/base/inbound"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -167,9 +168,10 @@ func TestByeRightAfterTheHelloEndsTheSession(t *testing.T) {
 				watcher.Add(Bob)
 				watcher.Wants(Bob, presence.Away, presence.ActAway)
 				store.Hold("load watch")
-				if err := w.Connect(Bob, "phone").Link.Bye(id); err != nil {
-					t.Fatal(err)
-				}
+				d := w.Connect(Bob, "phone")
+				stamp, err := w.NewWrite(inbound.Request{})
+				testkit.Must(t, err)
+				testkit.Must(t, d.Link.Stamped(stamp).Bye(id))
 				Wait(time.Second)
 				store.Release()
 				Wait(time.Second)

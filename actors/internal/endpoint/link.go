@@ -120,9 +120,10 @@ type (
 		on    bool
 	}
 	bye struct {
-		epoch uint32
-		id    uint64
-		write order.Write
+		epoch      uint32
+		id         uint64
+		write      order.Write
+		fromClient bool // the client has sent it, and not the gateway for an endpoint of its own making
 	}
 	dropQueue struct{ bytes int }
 )
@@ -240,9 +241,9 @@ func (l *Link) Active(id uint64) error {
 func (l *Link) Sleep(on bool) error { return l.endpoint.mailbox.Post(sleep{l.epoch, on}) }
 
 // Bye signs the client out: it ends the endpoint and deletes the device's session and the stored watch list. The answer
-// to request id is sent once both deletions are stored.
+// to request id is sent once both deletions are stored. With id 0, it deletes only a session that the endpoint knows of.
 func (l *Link) Bye(id uint64) error {
-	return l.now().Bye(id)
+	return l.endpoint.mailbox.Post(bye{l.epoch, id, l.now().write, id != 0})
 }
 
 // Closed reports that the connection has ended. The endpoint waits EndpointGrace for the client to reconnect.
@@ -284,7 +285,7 @@ func (s StampedLink) Active(id uint64) error {
 	return s.link.endpoint.mailbox.Post(activity{s.link.epoch, id, s.write})
 }
 
-// Bye is like Link.Bye.
+// Bye is like Link.Bye for a client's own request, which also deletes a session that the endpoint does not know of.
 func (s StampedLink) Bye(id uint64) error {
-	return s.link.endpoint.mailbox.Post(bye{s.link.epoch, id, s.write})
+	return s.link.endpoint.mailbox.Post(bye{s.link.epoch, id, s.write, true})
 }
