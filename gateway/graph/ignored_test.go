@@ -17,8 +17,8 @@ type request struct{ method, path, body string }
 // validRequest returns a request that a route accepts from alice, and prepares what it needs.
 func validRequest(t *testing.T, w *world, r *receiver, route string) request {
 	t.Helper()
-	w.pass(time.Second)
 	alice := w.user("alice")
+	w.pass(time.Second, alice.id()) // waits for her commits, because one that spans two such steps times out
 	method, name, _ := strings.Cut(route, " ")
 	q := request{method: method, path: "/v1.0/" + strings.Replace(name, "{id}", alice.user, 1) + "?"}
 	if strings.HasPrefix(name, "subscriptions/") {
@@ -29,7 +29,7 @@ func validRequest(t *testing.T, w *world, r *receiver, route string) request {
 	for action, a := range actions {
 		if strings.HasSuffix(name, "/"+strings.ToLower(action)) {
 			done(t, alice.post("/v1.0/me/presence/setPresence", busy), http.StatusOK)
-			w.pass(time.Second)
+			w.pass(time.Second, alice.id())
 			q.body = "{}"
 			if a.body != "" {
 				q.body = a.body
