@@ -160,7 +160,7 @@ func (u *user) onOthersAnswered(m othersAnswered) {
 		return
 	}
 	w.blocksUnknown = false
-	w.releaseAll()
+	w.releaseAll() // first, because a recheck of the watchers would not wait for the user's devices
 	u.refreshed(m.user, u.owner.Now())
 }
 

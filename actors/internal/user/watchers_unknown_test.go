@@ -10,6 +10,7 @@ import (
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // A node that missed a block owns the user again, and the replica that has the block does not answer. No viewer gets a
@@ -104,6 +105,26 @@ func TestBlocksOfALateAnswerApply(t *testing.T) {
 				t.Errorf("%s reads %v, want %v", viewer, got, want)
 			}
 		}
+	})
+}
+
+// The other replica answers during a new owner's grace period, before the user's device has reached this owner.
+func TestLateAnswerShowsNoFalseOffline(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		s := &lateCopy{MemoryStore: m}
+		w.Backing.Store = s
+		var moved shard.Set
+		moved.Add(Alice.Shard())
+		OwnerOf(w.System).StartGrace(moved)
+		watcher := w.Connect(Bob, "desk")
+		watcher.Add(Alice)
+		watcher.Wants(Alice, presence.PresenceUnknown, presence.ActPresenceUnknown)
+		s.answered.Store(true)
+		Wait(3 * time.Second)
+		w.MustPublish(Alice, w.Busy())
+		Wait(time.Second)
+		watcher.Wants(Alice, presence.Busy, presence.ActInACall)
+		watcher.NeverSaw(presence.Offline)
 	})
 }
 
