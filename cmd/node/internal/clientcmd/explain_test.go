@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/gateway/explain"
 	"rollcall/internal/base/parse"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/nodetest/fromflags"
@@ -22,14 +23,16 @@ func TestExplainAcrossAClockChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	admin := adminapi.Client{Admin: n.Admin}
-	var r struct{ Since time.Time }
+	var r explain.Report
 	testkit.Must(t, admin.DoJSON(t.Context(), http.MethodGet, "/admin/v1/explain?user=alice", &r))
-	change := r.Since.Truncate(time.Second).Add(time.Second) // the clocks go back after the publish
+	// The command makes two changes, which can fall into different seconds. The clocks go back after the last one.
+	last := r.History.Entries[len(r.History.Entries)-1].At
+	change := last.Truncate(time.Second).Add(time.Second)
 	zone, err := parse.Offsets(fmt.Sprintf("7200,%d:3600", change.Unix()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	then := r.Since.In(zone)
+	since, then := r.Since.In(zone), last.In(zone)
 	testkit.Eventually(t, "the clocks have changed", func() bool { return time.Now().After(change) })
 	for _, at := range []string{"", then.Format(time.TimeOnly)} {
 		var out strings.Builder
@@ -37,7 +40,7 @@ func TestExplainAcrossAClockChange(t *testing.T) {
 		if err := e.run(t.Context(), &out, time.Now().In(zone)); err != nil {
 			t.Fatal(err)
 		}
-		want := `(?s)Busy.* since [^\n]*` + regexp.QuoteMeta(then.Format("15:04 -07:00")) + `.*\n>[^\n]* ` + regexp.QuoteMeta(then.Format("15:04:05 -07:00"))
+		want := `(?s)Busy.* since [^\n]*` + regexp.QuoteMeta(since.Format("15:04 -07:00")) + `.*\n>[^\n]* ` + regexp.QuoteMeta(then.Format("15:04:05 -07:00"))
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("want %s in\n%s", want, &out)
 		}
