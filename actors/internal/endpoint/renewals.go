@@ -34,8 +34,9 @@ type renewals struct {
 func (r *renewals) send(u presence.UserID, m *messages.Renewal, now time.Time) bool {
 	node := r.env.Node
 	owner, ok := node.Table().Owner(u.Shard())
+	bypassed := node.Suspected(owner.ID) && node.Towards(u.Shard()) != owner.ID
 	switch {
-	case !ok || node.Suspected(owner.ID) || r.env.HasMemberBefore(env.RenewalProtocol):
+	case !ok || bypassed || r.env.HasMemberBefore(env.RenewalProtocol):
 		return false
 	case owner.ID == node.ID:
 		m.Gateway = node.Name

@@ -8,6 +8,7 @@ import (
 
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
+	"rollcall/cluster/topology"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -33,6 +34,32 @@ func TestRenewalsCrossNodesInBatchesUnlessAMemberIsOlder(t *testing.T) {
 			watcher.NeverSaw(presence.Offline)
 			if sent := publishes.Load(); protocol == env.RenewalProtocol && sent > 0 || protocol < env.RenewalProtocol && sent < 4*devices {
 				t.Errorf("protocol %d: %d renewals were requests", protocol, sent)
+			}
+		})
+	}
+}
+
+// An overloaded owner is often suspected. If no other node can stand in for it, requests would only add to its load.
+func TestRenewalsBecomeRequestsOnlyForAStandIn(t *testing.T) {
+	testkit.Slow(t)
+	for _, members := range [][]string{{"n1", "n2"}, {"n1", "n2", "n3"}} {
+		InNetwork(t, func(t *testing.T, n *Network) {
+			nodes := n.StartSpeaking(len(members), env.RenewalProtocol)
+			nodes[0].Self.Roles = topology.Gateway
+			n.Members(members...)
+			n.Settle()
+			u, watcher := n.UserOn("n2", "user"), nodes[1].Connect(Bob, "desk")
+			nodes[0].Connect(u, "desk").PublishSession(1, presence.Busy, presence.ActInACall)
+			watcher.Add(u)
+			Wait(time.Second)
+			watcher.Forget()
+			nodes[0].Cluster().Suspect("n2", true)
+			Wait(5 * time.Second)
+			batches, _ := n.CountSent("Renewals")
+			Wait(3 * env.LeaseTime)
+			watcher.NeverSaw(presence.Offline)
+			if sent, hasStandIn := batches.Load(), len(members) > 2; (sent == 0) != hasStandIn {
+				t.Errorf("%d members: %d batches were sent", len(members), sent)
 			}
 		})
 	}
