@@ -1,6 +1,7 @@
 package endpoint_test
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/interest"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -103,6 +105,50 @@ func TestChangesOvertakeLostRegistrations(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The repair of a shard drops its intact registrations too. Their watchers must not wait for their turns.
+func TestChangesOvertakeTheRepairOfAShard(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes, u, devices := n.WatchedByMany(9 * endpoint.MinRegistrationRate)
+		gateway, owner := GatewayOf(nodes[0].System), nodes[2]
+		n.Losing(isBarrier)
+		gateway.Sums()[u.Shard()].Add(1) // as if a message about another user of the shard had been lost
+		for began := time.Now(); !gateway.Reregistering(); Wait(time.Second) {
+			if time.Since(began) > 2*interest.DigestEvery {
+				t.Fatal("the shard is not repaired")
+			}
+		}
+		owner.MustPublish(u, owner.Busy())
+		Wait(3 * time.Second)
+		if !gateway.Reregistering() {
+			t.Fatal("all endpoints have had their turns")
+		}
+		for _, d := range devices {
+			d.Wants(u, presence.Busy, presence.ActInACall)
+		}
+	})
+}
+
+// Owners report first changes for as long as the largest gateway of docs/sizing.md may need to register again.
+func TestAlertsOutlastTheSlowestRegistration(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		const slowest = 200_000 / endpoint.MinRegistrationRate * time.Second
+		owner := n.Start(3)[1]
+		n.KillNode("n3")
+		n.Members("n1", "n2")
+		for i, want := range []int64{1, 0} {
+			Wait(slowest)
+			_, alerts := n.CountSent("")
+			owner.MustPublish(n.UserOn("n2", fmt.Sprint("unwatched", i, "-")), owner.Busy())
+			Wait(time.Second)
+			if got := alerts.Load(); got != want {
+				t.Errorf("%d alerts after %v, want %d", got, time.Duration(i+1)*slowest, want)
+			}
+		}
+	})
 }
 
 // An endpoint whose lost registrations wait can still watch somebody new.

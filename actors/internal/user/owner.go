@@ -123,6 +123,7 @@ func (o *Owner) onInterestReset(_ string, m *messages.InterestReset, _ func(prot
 		o.Metrics.Dropped.Inc()
 		return
 	}
+	o.NoteMoved(set) // the gateway repeats its registrations as slowly as after a move
 	o.Node.Each(cluster.UserKind, &forgetGateway{m.Gateway, set})
 }
 

@@ -594,8 +594,8 @@ func (p *pacing) Fire(*wheel.Timer, time.Time) { p.mailbox.PostOwn(paceTick{}) }
 // user's registrations at once, and the others in the background.
 const (
 	// alertTime is how long after a shard has moved the first change of each of its users is reported to all gateways.
-	// Even at the minimum rate, 30,000 endpoints of one gateway can register again in this time.
-	alertTime = 5 * time.Minute
+	// Even at the minimum rate, 360,000 endpoints of one gateway can register again in this time.
+	alertTime = time.Hour
 	// undeliveredTime is how long before a shard's move its old owner may have stored a change without delivering it.
 	undeliveredTime = 5 * time.Second
 )
