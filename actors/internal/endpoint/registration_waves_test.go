@@ -75,8 +75,8 @@ func TestListIsRegisteredWithOneMessagePerOwner(t *testing.T) {
 			nodes[1].MustPublish(u, nodes[1].Busy())
 		}
 		Wait(time.Second)
-		if sent != 2 {
-			t.Errorf("%d messages when they have ended", sent)
+		if registered := nodes[0].Interest().Registrations; sent != 2 || registered != 0 {
+			t.Errorf("%d messages and %d registrations when they have ended", sent, registered)
 		}
 	})
 }

@@ -45,6 +45,8 @@ type watchedUserShard struct {
 	all  []*watchedUser // indexed by number/watchedUserShards; nil where the number is free
 	free []uint32
 	next uint32
+
+	watches int // the sum of the users' endpointCount
 }
 
 func (p *watchedUsers) init() {
@@ -73,6 +75,7 @@ func (p *watchedUsers) acquire(id presence.UserID) *watchedUser {
 		s.all[x.number/watchedUserShards] = x
 	}
 	x.endpointCount++
+	s.watches++
 	return x
 }
 
@@ -98,6 +101,7 @@ func (p *watchedUsers) release(x *watchedUser) {
 	s := &p.shards[x.number%watchedUserShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.watches--
 	if x.endpointCount--; x.endpointCount == 0 {
 		x.released.Store(true)
 		delete(s.byID, x.id)
@@ -187,9 +191,7 @@ func (p *watchedUsers) count() (users, watches int) {
 		s := &p.shards[i]
 		s.mu.Lock()
 		users += len(s.byID)
-		for _, x := range s.byID {
-			watches += int(x.endpointCount)
-		}
+		watches += s.watches
 		s.mu.Unlock()
 	}
 	return users, watches
