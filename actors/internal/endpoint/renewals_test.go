@@ -3,6 +3,7 @@ package endpoint_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,5 +122,53 @@ func TestRenewalRestoresASessionThatTheOwnerHasEnded(t *testing.T) {
 		n.Losing(nil)
 		Wait(env.RenewLeaseEvery + 2*time.Second)
 		watcher.Wants(u, presence.Busy, presence.ActInACall)
+	})
+}
+
+// Each false Offline would add a commit and a fan-out to the overload that has delayed the renewal.
+func TestBacklogEndsOnlyTheSessionsOfDevicesThatHaveLeft(t *testing.T) {
+	testkit.Slow(t)
+	grace := presence.DefaultPolicy(Home).Grace
+	for _, backlog := range []time.Duration{grace / 2, 50 * time.Second, 2 * time.Minute} {
+		InNetwork(t, func(_ *testing.T, n *Network) {
+			_, u, d, watcher, _ := renewing(n)
+			watcher.Forget()
+			n.Losing(func(_, _ string, e *messages.Envelope) bool { // so that the shortest backlog matters too
+				return backlog < grace && len(e.Routed) > 0 && e.Routed[0].Type == "rollcall.v1.Renewals"
+			})
+			n.Delay("n2", backlog)
+			Wait(5 * env.LeaseTime)
+			watcher.NeverSaw(presence.Offline)
+			d.Link.Closed()
+			Wait(grace + 5*time.Second) // the commit waits for the other node's late answer
+			if backlog > grace {        // the owner refuses so old a departure, because the device may have returned
+				n.Delay("n2", 0)
+				Wait(backlog + 90*time.Second)
+			}
+			watcher.Wants(u, presence.Offline, presence.ActOffline)
+		})
+	}
+}
+
+func TestDepartureThatAFullQueueDroppedIsShownAfterTheBacklog(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		_, u, d, watcher, _ := renewing(n)
+		var questions atomic.Int32
+		n.Losing(func(from, _ string, e *messages.Envelope) bool {
+			if len(e.Routed) > 0 && e.Routed[0].Type == "rollcall.v1.RenewInFull" {
+				questions.Add(1)
+			}
+			return from == "n1"
+		})
+		d.Link.Closed()
+		Wait(5 * env.LeaseTime)
+		watcher.Wants(u, presence.Busy, presence.ActInACall)
+		if got := questions.Load(); got != 1 {
+			t.Errorf("the owner asked for %d renewals during the backlog, want 1", got)
+		}
+		n.Losing(nil)
+		Wait(90 * time.Second)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
 	})
 }

@@ -268,6 +268,9 @@ type gateway struct {
 	name    string
 	sums    interest.Sums
 	viewers viewers
+
+	probedAt atomic.Int64 // when the gateway's backlog was last probed, in unix ms
+	laggedAt atomic.Int64 // when such a probe last failed, in unix ms
 }
 
 const viewerShards = 64

@@ -41,14 +41,23 @@ func (u *user) onRenewal(m *messages.Renewal) {
 const renewalTimeout = 5 * time.Second
 
 // awaitRenewals extends the expired lease of a present device once, and asks its gateway. A gateway does not repeat a
-// renewal that was lost, refused or overtaken by a handover, and its next one would come too late.
+// renewal that was lost, refused or overtaken by a handover, and its next one would come too late. While the gateway
+// lags, a missing answer proves nothing and questions add to the backlog, so the lease waits for the next renewal.
 func (d *devices) awaitRenewals(now time.Time) {
 	for _, e := range d.record.Kind(presence.KindSession) {
 		if s, ok := e.Value.(presence.Session); !ok || !s.Leased || e.Live(now) {
 			continue
 		}
 		_, endpoint := e.Key.Split()
-		if h := d.find(endpoint); h != nil && d.present(h) && !d.record.env.HasMemberBefore(env.RenewalProtocol) {
+		h := d.find(endpoint)
+		if h == nil || !d.present(h) || d.record.env.HasMemberBefore(env.RenewalProtocol) {
+			continue
+		}
+		switch {
+		case h.gateway.lags(d.record.env, now):
+			h.asked = false
+			d.record.GraceLease(e.Key, now.Add(env.RenewLeaseEvery).UnixMilli())
+		case !h.asked:
 			h.asked = true
 			d.record.GraceLease(e.Key, now.Add(renewalTimeout).UnixMilli())
 			d.askForRenewal(endpoint, h.gateway.name)
@@ -56,9 +65,34 @@ func (d *devices) awaitRenewals(now time.Time) {
 	}
 }
 
+const (
+	// probeEvery is the shortest interval between two probes of a gateway.
+	probeEvery = time.Second
+	// probeTimeout is the round-trip time from which a gateway lags. It ends well before renewalTimeout.
+	probeTimeout = 2 * time.Second
+	// lagMemory is how long a failed probe counts. It outlasts the extension of the lease that caused the probe.
+	lagMemory = env.RenewLeaseEvery + probeTimeout
+)
+
+// lags reports whether a probe has recently failed to pass the queues to the gateway and back in time. It also sends
+// the next probe.
+func (g *gateway) lags(e *env.Env, now time.Time) bool {
+	if !e.IsMember(g.name) {
+		return false
+	}
+	if last := g.probedAt.Load(); now.Sub(time.UnixMilli(last)).Abs() >= probeEvery && g.probedAt.CompareAndSwap(last, now.UnixMilli()) {
+		e.Node.AskNode(topology.NodeOf(g.name), &messages.Barrier{}, probeTimeout, func(_ any, err error) {
+			if err != nil {
+				g.laggedAt.Store(e.Now().UnixMilli())
+			}
+		})
+	}
+	return now.Sub(time.UnixMilli(g.laggedAt.Load())).Abs() < lagMemory
+}
+
 // present reports whether nothing suggests that the device has left its gateway.
 func (d *devices) present(h *deviceGateway) bool {
-	return !h.leaving && !h.asked && d.endings.find(h.endpoint) == nil
+	return !h.leaving && d.endings.find(h.endpoint) == nil
 }
 
 // askForRenewal asks an endpoint to renew its lease by a publish.
@@ -72,7 +106,7 @@ func (d *devices) askForRenewal(endpoint, gateway string) {
 // agrees reports whether the device is present on the renewal's connection, and its session is as the endpoint knows it.
 func (d *devices) agrees(m *messages.Renewal, key presence.Key, now time.Time) bool {
 	h := d.find(m.Endpoint)
-	if h == nil || h.gateway.name != m.Gateway || h.attachedAt != m.Attached || !d.present(h) {
+	if h == nil || h.gateway.name != m.Gateway || h.attachedAt != m.Attached || h.asked || !d.present(h) {
 		return false
 	}
 	e, _ := d.record.Get(key)
