@@ -42,7 +42,23 @@ func published(look func() []time.Duration) (took []time.Duration, err error) {
 }
 
 // slow reports whether a publish took too long, not counting the time in which the whole machine stalled.
-func (p *scene) slow(took, most time.Duration) bool { return took > most+p.stall.most() }
+// If so, it logs the nodes' slow writes, which tell a pause of the disk from a delay in the program.
+func (p *scene) slow(took, most time.Duration) bool {
+	if took <= most+p.stall.most() {
+		return false
+	}
+	for _, n := range p.cluster.answering() {
+		text, err := fetch(p.t.Context(), n.http, n.admin("/metrics"), nil)
+		all, allErr := metricOf(string(text), "rollcall_store_batch_seconds_count")
+		quick, quickErr := metricOf(string(text), `rollcall_store_batch_seconds_bucket{le="0.1024"}`)
+		if err := errors.Join(err, allErr, quickErr); err != nil {
+			p.t.Logf("%s: %v", n.name, err)
+			continue
+		}
+		p.t.Logf("%s: %.0f of %.0f writes to the disk took more than 0.1 s", n.name, all-quick, all)
+	}
+	return true
+}
 
 // gaps returns the publishes to affected owners that were made after the fault, through a working gateway. If there is
 // none yet, it returns all.
