@@ -172,3 +172,31 @@ func TestDepartureThatAFullQueueDroppedIsShownAfterTheBacklog(t *testing.T) {
 		watcher.Wants(u, presence.Offline, presence.ActOffline)
 	})
 }
+
+func TestOwnerProbesRarelyDuringABacklogAndAsksAgainAfterIt(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes, _, _, watcher, _ := renewing(n)
+		for i := range 100 {
+			nodes[0].Connect(n.UserOn("n2", fmt.Sprint("other", i, "-")), "desk").PublishSession(1, presence.Busy, presence.ActInACall)
+		}
+		Wait(time.Second)
+		watcher.Forget()
+		var probes atomic.Int32
+		n.Losing(func(from, _ string, e *messages.Envelope) bool {
+			if from == "n2" && len(e.Routed) > 0 && e.Routed[0].Type == "rollcall.v1.Barrier" {
+				probes.Add(1)
+			}
+			return from == "n1"
+		})
+		Wait(300 * time.Second)
+		if got := probes.Load(); got > 300 {
+			t.Errorf("%d probes in 300 s, want at most one a second", got)
+		}
+		n.Losing(func(_, _ string, e *messages.Envelope) bool {
+			return len(e.Routed) > 0 && e.Routed[0].Type == "rollcall.v1.Renewals"
+		})
+		Wait(3 * env.LeaseTime)
+		watcher.NeverSaw(presence.Offline)
+	})
+}
