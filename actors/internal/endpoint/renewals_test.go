@@ -2,6 +2,7 @@ package endpoint_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
+	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -198,5 +200,41 @@ func TestOwnerProbesRarelyDuringABacklogAndAsksAgainAfterIt(t *testing.T) {
 		})
 		Wait(3 * env.LeaseTime)
 		watcher.NeverSaw(presence.Offline)
+	})
+}
+
+func TestOwnerAsksAgainAfterALostQuestionAndALateRenewal(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes, u, _, watcher, late := renewing(n)
+		watcher.Forget()
+		var asked atomic.Bool
+		n.Losing(func(_, _ string, e *messages.Envelope) bool {
+			return slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool {
+				return r.Type == "rollcall.v1.Renewals" || r.Type == "rollcall.v1.RenewInFull" && !asked.Swap(true)
+			})
+		})
+		for end := time.Now().Add(2 * env.LeaseTime); !asked.Load(); Wait(time.Second) {
+			if time.Now().After(end) {
+				t.Fatal("the owner has not asked for a renewal")
+			}
+		}
+		renewal := late.Renewals[0]
+		renewal.Gateway, renewal.Expires = late.Gateway, time.Now().Add(env.LeaseTime/2).UnixMilli()
+		testkit.Must(t, nodes[1].Cluster().Tell(cluster.User(u), renewal))
+		Wait(2 * env.LeaseTime)
+		watcher.NeverSaw(presence.Offline)
+	})
+}
+
+// A dead gateway fails every probe, which must not count as a backlog.
+func TestDeviceThatMovedToADeadGatewayGoesOffline(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes, u, _, watcher, last := renewing(n)
+		moved := &messages.Subscribe{Endpoint: last.Renewals[0].Endpoint, Gateway: "dead", Attached: time.Now().UnixMilli()}
+		testkit.Must(t, nodes[1].Cluster().Tell(cluster.User(u), moved))
+		Wait(env.LeaseTime + 10*time.Second)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
 	})
 }
