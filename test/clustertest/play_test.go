@@ -147,6 +147,7 @@ var lookSteps = map[string]func(*scene, step, []*node) error{
 
 // users bring so many on line, with them the once-writers and the feed's reader.
 func (p *scene) users(count int) error {
+	p.diskStall = newDiskStall(p.t)
 	p.watch = newSampler(p.cluster.reachable)
 	p.feed = newFeedReader(p.cluster)
 	p.onceWriters = newOnceWriters(p.cluster, p.record)

@@ -21,6 +21,7 @@ type scene struct {
 	feed        *feedReader
 	watch       *sampler
 	stall       *stall
+	diskStall   *stall // since the users came
 	figures     figures
 
 	failures []string

@@ -2,15 +2,18 @@ package clustertest
 
 import (
 	"context"
+	"errors"
+	"os"
 	"runtime"
 	"sync"
+	"testing"
 	"time"
 )
 
 // tooLong is the length of a stall after which a node is rightly taken for dead.
 const tooLong = 400 * time.Millisecond
 
-// stall measures, on each CPU, for how long the test itself gets no time. During such a stall, durations say nothing
+// stall measures for how long the machine keeps the test itself waiting. During such a stall, durations say nothing
 // about the nodes.
 type stall struct {
 	stops []context.CancelFunc
@@ -22,6 +25,7 @@ type stall struct {
 
 const stallEvery = 20 * time.Millisecond
 
+// newStall measures the stalls of each CPU.
 func newStall() *stall {
 	s := &stall{}
 	for cpu := range runtime.NumCPU() {
@@ -31,12 +35,40 @@ func newStall() *stall {
 				bound = true
 				stayOn(cpu)
 			}
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.longest = max(s.longest, since-stallEvery)
+			s.note(since - stallEvery)
 		}))
 	}
 	return s
+}
+
+// newDiskStall measures the stalls of the machine's disk until the test ends. It writes a file of its own, so it does
+// not see the disk faults that a scenario gives to a node.
+func newDiskStall(t *testing.T) *stall {
+	f, err := os.CreateTemp(t.TempDir(), "stall")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &stall{}
+	s.stops = append(s.stops, pulse(&s.wg, 2*stallEvery, func(time.Duration) {
+		began := time.Now()
+		_, err := f.WriteAt([]byte{0}, 0)
+		if errors.Join(err, f.Sync()) == nil {
+			s.note(time.Since(began))
+		}
+	}))
+	t.Cleanup(func() {
+		s.close()
+		if err := f.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return s
+}
+
+func (s *stall) note(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.longest = max(s.longest, d)
 }
 
 // pulse calls f every so often, with the time since it did last, until it is

@@ -41,23 +41,13 @@ func published(look func() []time.Duration) (took []time.Duration, err error) {
 	return took, err
 }
 
-// slow reports whether a publish took too long, not counting the time in which the whole machine stalled.
-// If so, it logs the nodes' slow writes, which tell a pause of the disk from a delay in the program.
+// slow reports whether a publish took too long, not counting the time in which the machine's CPUs or disk stalled.
 func (p *scene) slow(took, most time.Duration) bool {
-	if took <= most+p.stall.most() {
-		return false
+	cpu, disk := p.stall.most(), p.diskStall.most()
+	if took > most {
+		p.t.Logf("publishes took %s; a CPU stalled for up to %s, and the disk for up to %s", short(took), short(cpu), short(disk))
 	}
-	for _, n := range p.cluster.answering() {
-		text, err := fetch(p.t.Context(), n.http, n.admin("/metrics"), nil)
-		all, allErr := metricOf(string(text), "rollcall_store_batch_seconds_count")
-		quick, quickErr := metricOf(string(text), `rollcall_store_batch_seconds_bucket{le="0.1024"}`)
-		if err := errors.Join(err, allErr, quickErr); err != nil {
-			p.t.Logf("%s: %v", n.name, err)
-			continue
-		}
-		p.t.Logf("%s: %.0f of %.0f writes to the disk took more than 0.1 s", n.name, all-quick, all)
-	}
-	return true
+	return took > most+max(cpu, disk)
 }
 
 // gaps returns the publishes to affected owners that were made after the fault, through a working gateway. If there is
