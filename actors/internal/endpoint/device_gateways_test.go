@@ -9,6 +9,7 @@ import (
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
+	"rollcall/cluster/flapping"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -154,6 +155,28 @@ func TestFlappingConnectionEndsNoLivingSession(t *testing.T) {
 			d.Wants(u, presence.Busy, presence.ActInACall)
 		}
 	})
+}
+
+// An owner that has missed a departure keeps the session for as long as it remembers the flapping, and one more lease.
+func TestDepartureLostOnAFlappingConnectionIsShownInTime(t *testing.T) {
+	testkit.Slow(t)
+	for phase := time.Duration(0); phase < env.LeaseTime; phase += 10 * time.Second {
+		InNetwork(t, func(_ *testing.T, n *Network) {
+			nodes, u, d, watcher, _ := renewing(n)
+			n.Losing(func(from, _ string, _ *messages.Envelope) bool { return from == "n1" })
+			d.Link.Closed()
+			Wait(env.LeaseTime + phase)
+			for range flapping.Times {
+				nodes[1].Cluster().Suspect("n1", true)
+				nodes[1].Cluster().Suspect("n1", false)
+			}
+			n.Losing(nil)
+			Wait(2 * time.Minute)
+			watcher.Wants(u, presence.Busy, presence.ActInACall)
+			Wait(130 * time.Second)
+			watcher.Wants(u, presence.Offline, presence.ActOffline)
+		})
+	}
 }
 
 // A device whose gateway has died goes offline after the grace period, even if the owner stalls repeatedly.
