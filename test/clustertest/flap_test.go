@@ -3,6 +3,7 @@ package clustertest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,10 +17,26 @@ func (p *scene) flap(n *node, d time.Duration) error {
 			if err := errors.Join(p.link(n, up), p.traffic(time.Second)); err != nil {
 				return err
 			}
+			for _, u := range p.crowd.users {
+				if u.uplink.silence() >= strandedAfter && !slices.Contains(p.stranded, u.number) {
+					progress("%s: no byte of user %d has reached its node for %s", p.script.name, u.number, strandedAfter)
+					p.stranded = append(p.stranded, u.number)
+				}
+			}
 		}
+	}
+	if len(p.stranded) > maxStranded {
+		return fmt.Errorf("the connections of the users %v were silent for %s", p.stranded, strandedAfter)
 	}
 	return nil
 }
+
+// The node's clients use the flapping cable too, and TCP doubles its pause each time that it finds the cable out. In rare
+// cases a device is therefore silent for so long that it is rightly shown as offline.
+const (
+	strandedAfter = 25 * time.Second // a session lasts 28 s, and moving to another node takes the rest
+	maxStranded   = 2                // more are not explained by chance
+)
 
 // unmoved checks that every shard has stayed on its nodes. A shard that was copied while its node was taken for dead is
 // removed again after the node's return, or is still waiting for that.

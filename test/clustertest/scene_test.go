@@ -40,6 +40,8 @@ type scene struct {
 
 	ahead map[string]time.Duration // the offsets of the clocks
 
+	stranded []int // users whose own connection a flapping cable has silenced
+
 	newest    int // newcomer
 	outsiders []*outsider
 	closed    bool      // they may see nobody

@@ -3,6 +3,7 @@ package clustertest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -95,5 +96,5 @@ func (p *scene) elsewhere(n *node, most time.Duration) error {
 func (p *scene) online() error {
 	p.record.mu.Lock()
 	defer p.record.mu.Unlock()
-	return few(falseOffline(p.record.sights, func(_, user int) bool { return p.gone[user] }))
+	return few(falseOffline(p.record.sights, func(_, user int) bool { return p.gone[user] || slices.Contains(p.stranded, user) }))
 }

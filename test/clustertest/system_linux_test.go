@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -39,6 +40,17 @@ func openTap(name string) (*os.File, error) {
 		return nil, errors.Join(fmt.Errorf("make the tap %s: %w", name, err), unix.Close(fd))
 	}
 	return os.NewFile(uintptr(fd), name), nil
+}
+
+// bytesAcked returns how many bytes of a TCP connection have reached the other machine.
+func bytesAcked(conn syscall.RawConn) (uint64, error) {
+	var info *unix.TCPInfo
+	var infoErr error
+	err := conn.Control(func(fd uintptr) { info, infoErr = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
+	if err = errors.Join(err, infoErr); err != nil {
+		return 0, err
+	}
+	return info.Bytes_acked, nil
 }
 
 // stayOn binds the goroutine to a CPU, if it may be, until it ends.

@@ -22,6 +22,7 @@ type user struct {
 	watches []int // numbers of users
 	post    bool  // no connection
 	client  *client.Client
+	uplink  uplink
 	kicked  chan struct{} // publish soon
 	random  *rand.Rand
 
@@ -63,7 +64,9 @@ func (u *user) connect() error {
 	}
 	ctx, cancel := context.WithTimeout(u.crowd.ctx, maxWait)
 	defer cancel()
-	c, err := client.Dial(ctx, u.config())
+	cfg := u.config()
+	cfg.HTTP = u.uplink.client()
+	c, err := client.Dial(ctx, cfg)
 	if err != nil {
 		return fmt.Errorf("user %d: %w", u.number, err)
 	}
