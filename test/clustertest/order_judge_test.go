@@ -28,6 +28,7 @@ type attempt struct {
 	what, value string // value: what a read shows after it
 	node        string
 	sent, ended time.Time
+	delay       time.Duration // from sent until the request was written to its connection
 	outcome     outcome
 	answer      string // unless it was acknowledged
 }
@@ -101,7 +102,7 @@ func (j orderJudge) fieldVerdict(history []attempt, read string) valueVerdict {
 }
 
 func concurrent(earlier, later attempt) bool {
-	return earlier.node != later.node && later.sent.Sub(earlier.sent) < concurrentWithin
+	return earlier.node != later.node && later.sent.Sub(earlier.sent)-earlier.delay < concurrentWithin
 }
 
 func mayBeStored(history []attempt, value string) bool {

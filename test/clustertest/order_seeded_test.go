@@ -99,12 +99,16 @@ func TestFieldsAreJudgedByThemselves(t *testing.T) {
 func TestRulesAllowOnlyTheirExceptions(t *testing.T) {
 	acked := func(value, node string, ms int) attempt { return tried(acknowledgedWrite, value, node, ms) }
 	first, x, open := acked("a", "n1", 0), acked("x", "n1", 1000), tried(unansweredWrite, "x", "n1", 1000)
+	delayed := x
+	delayed.delay = 90 * time.Millisecond
 	for name, tt := range map[string]struct {
 		history []attempt
 		allowX  []orderRule
 	}{
 		"concurrent":                          {[]attempt{first, x, acked("y", "n2", 1249)}, []orderRule{anyNodeRule, importRule}},
 		"too late to be concurrent":           {[]attempt{first, x, acked("y", "n2", 1250)}, nil},
+		"concurrent after a delay":            {[]attempt{first, delayed, acked("y", "n2", 1339)}, []orderRule{anyNodeRule, importRule}},
+		"too late despite a delay":            {[]attempt{first, delayed, acked("y", "n2", 1340)}, nil},
 		"at one node":                         {[]attempt{first, x, acked("y", "n1", 1100)}, nil},
 		"no change after an unanswered one":   {[]attempt{first, open, acked("a", "n2", 2000)}, []orderRule{importRule}},
 		"a change after an unanswered one":    {[]attempt{first, open, acked("y", "n2", 2000)}, nil},

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"sync"
 	"time"
@@ -67,7 +68,8 @@ type orderWriter struct {
 	client       *client.Client
 
 	mu         sync.Mutex
-	reached    string // the name of the node that got the last request, which an SDK chooses by itself
+	written    time.Time // when the latest request was written to its connection
+	reached    string    // the name of the node that got the last request, which an SDK chooses by itself
 	history    []attempt
 	hellos     []attempt // of its sockets
 	superseded []supersession
@@ -112,7 +114,17 @@ func (t *tracedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if w.lingers {
 		return t.linger(r)
 	}
-	return t.Transport.RoundTrip(r)
+	return t.send(r.Context(), r)
+}
+
+// send notes when the request is written, which on a busy machine can be long after its attempt began.
+func (t *tracedTransport) send(ctx context.Context, r *http.Request) (*http.Response, error) {
+	trace := &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) {
+		t.writer.mu.Lock()
+		defer t.writer.mu.Unlock()
+		t.writer.written = time.Now()
+	}}
+	return t.Transport.RoundTrip(r.WithContext(httptrace.WithClientTrace(ctx, trace)))
 }
 
 // linger returns when the request's context ends, but keeps the connection until the node answers or the run ends.
@@ -123,7 +135,7 @@ func (t *tracedTransport) linger(r *http.Request) (*http.Response, error) {
 	}
 	run, results := t.writer.shared, make(chan result)
 	run.wg.Go(func() {
-		answer, err := t.Transport.RoundTrip(r.WithContext(run.ctx))
+		answer, err := t.send(run.ctx, r)
 		select {
 		case results <- result{answer, err}:
 		case <-r.Context().Done():
@@ -263,7 +275,7 @@ func (w *orderWriter) write(ctx context.Context, value int, patience time.Durati
 	a = a.endedWith(err)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	a.node = w.reached
+	a.node, a.delay = w.reached, max(w.written.Sub(a.sent), 0)
 	w.history = append(w.history, a)
 	return err
 }
