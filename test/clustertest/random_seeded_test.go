@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"errors"
+	"io"
 	"testing"
 
 	"rollcall/messages"
@@ -97,5 +98,26 @@ func TestLocationsThatMayBeAbsentAreNotReportedMissing(t *testing.T) {
 	say(automatic, "")
 	if !there("") {
 		t.Error("what was taken back is missed")
+	}
+}
+
+// A node that drains refuses a stream with an error event, and closes it a moment later.
+func TestOnlyAWelcomedConnectionIsUsedAgain(t *testing.T) {
+	for first, want := range map[string]bool{"welcome": true, "error": false} {
+		frames := make(chan told, 1)
+		frames <- told{Type: first}
+		var user talk
+		stream := &calls.Call{Transport: calls.Events}
+		user.begin(stream, func() { close(frames) }, func() (told, error) {
+			if f, ok := <-frames; ok {
+				return f, nil
+			}
+			return told{}, io.EOF
+		})
+		user.await("welcome", 0)
+		if got := user.at(stream, calls.Events); got != want {
+			t.Errorf("after %s: connected = %t, want %t", first, got, want)
+		}
+		user.leave()
 	}
 }

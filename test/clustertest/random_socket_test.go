@@ -32,7 +32,7 @@ type talk struct {
 	app       int             // that has made it; 0: the user has
 	ws        *websocket.Conn // nil: an event stream
 	end       func()          // closes it; nil: there is none
-	dead      bool            // it has ended by itself
+	open      bool            // the node has welcomed it, and it has not ended
 	said      chan told       // all frames but batches; closed at the end
 }
 
@@ -77,7 +77,7 @@ func (t *talk) leave() {
 func (t *talk) at(c *calls.Call, transport calls.Transport) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.end != nil && !t.dead && t.node == c.Node && t.app == c.App && t.transport == transport
+	return t.end != nil && t.open && t.node == c.Node && t.app == c.App && t.transport == transport
 }
 
 // say sends a frame, and waits for its answer.
@@ -233,7 +233,7 @@ func decode(transport calls.Transport, payload []byte) (f told, err error) {
 func (t *talk) begin(c *calls.Call, end func(), next func() (told, error)) {
 	said := make(chan told, 64)
 	t.mu.Lock()
-	t.transport, t.node, t.end, t.said, t.dead, t.ever = c.Transport, c.Node, end, said, false, true
+	t.transport, t.node, t.end, t.said, t.open, t.ever = c.Transport, c.Node, end, said, false, true
 	t.app = c.App
 	t.mu.Unlock()
 	go func() { // ends with the connection, which leave closes and waits for
@@ -242,7 +242,7 @@ func (t *talk) begin(c *calls.Call, end func(), next func() (told, error)) {
 			f, err := next()
 			if err != nil {
 				t.mu.Lock()
-				t.dead = true
+				t.open = false
 				t.mu.Unlock()
 				said <- told{closed: err}
 				return
@@ -250,6 +250,7 @@ func (t *talk) begin(c *calls.Call, end func(), next func() (told, error)) {
 			t.mu.Lock()
 			switch f.Type {
 			case "welcome":
+				t.open = true
 				t.known = calls.Known{URL: f.URL, Session: f.Session, Endpoint: f.Endpoint}
 			case "batch":
 				t.known.Seq = f.Seq
