@@ -100,7 +100,8 @@ func Take(r *presence.Record, e presence.Element, now time.Time) bool {
 // mergeState keeps the state with the greater version. If the versions are equal, this node's own change wins.
 // Otherwise compareStates decides, so that all nodes choose the same state.
 func (u *User) mergeState(c Change) (newer bool) {
-	if c.Own || c.Version >= u.Version {
+	// An invisible change keeps the version, so a copy with an equal one may be stale and must not remove the wake time.
+	if c.Own || c.Version > u.Version || c.Version == u.Version && !c.Wake.IsZero() {
 		u.Wake = c.Wake
 	}
 	newer = c.Version > u.Version

@@ -43,3 +43,26 @@ func TestMergeFillsEveryFieldOfAUser(t *testing.T) {
 		}
 	}
 }
+
+// Without a wake time, no new owner would end the user's sessions or announce its next meeting.
+func TestOnlyANewerChangeRemovesTheWakeTime(t *testing.T) {
+	timed, later := Change{Version: 1, Wake: noon}, noon.Add(time.Hour)
+	for name, tt := range map[string]struct {
+		changes []Change
+		want    time.Time
+	}{
+		"a copy from before an invisible change": {[]Change{timed, {Version: 1}}, noon},
+		"the same in the other order":            {[]Change{{Version: 1}, timed}, noon},
+		"another time under the same version":    {[]Change{timed, {Version: 1, Wake: later}}, later},
+		"this node's own change":                 {[]Change{timed, {Version: 1, Own: true}}, time.Time{}},
+		"a greater version":                      {[]Change{timed, {Version: 2}}, time.Time{}},
+	} {
+		var u User
+		for _, c := range tt.changes {
+			u.Merge(c, noon)
+		}
+		if !u.Wake.Equal(tt.want) {
+			t.Errorf("%s: Wake = %v, want %v", name, u.Wake, tt.want)
+		}
+	}
+}
