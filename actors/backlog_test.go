@@ -63,7 +63,7 @@ func TestHandoverAndRepairFollowTheBacklog(t *testing.T) {
 	}
 }
 
-// loseGatewayOfAWatchedDevice kills the third node, at which the only device of u is connected. The first node owns u.
+// loseGatewayOfAWatchedDevice kills the third node, at which the only device of u is connected. The second node owns u.
 func loseGatewayOfAWatchedDevice(n *Network) (nodes []*PeerNode, u presence.UserID, watcher *Device) {
 	nodes = n.Measuring()
 	u = n.OwnedBy([]string{"n1", "n3", "n2"}, []string{"n1", "n2"})
@@ -115,6 +115,32 @@ func TestDeviceStaysOnlineUntilAPostponedLoginIsDue(t *testing.T) {
 		Wait(user.LoginQueueMemory - 15*time.Second + 4*user.LoginWaitStep)
 		d.Wants(u, presence.Offline, presence.ActOffline)
 	})
+}
+
+// In a rolling restart a device loses one gateway after the other, and the queue of logins may never end.
+func TestEachLostConnectionGetsTheWholeLoginWait(t *testing.T) {
+	testkit.Slow(t)
+	grace := presence.DefaultPolicy(Home).Grace
+	for name, endpoint := range map[string]string{"the same device": "phone", "another device": "laptop"} {
+		t.Run(name, func(t *testing.T) {
+			InNetwork(t, func(t *testing.T, n *Network) {
+				nodes, u, watcher := loseGatewayOfAWatchedDevice(n)
+				nodes[1].ExpectLogin(time.Hour)
+				Wait(grace + 5*time.Second)
+				for range admission.MaxListRequestsWaiting {
+					AdmissionOf(nodes[0].System).Lists.Enter(func() {}) // the publish overtakes the news of the hello
+				}
+				nodes[0].Connect(u, endpoint).PublishSession(1, presence.Busy, presence.ActInACall)
+				Wait(20 * time.Second)
+				n.KillNode("n1")
+				n.Members("n2")
+				Wait(grace + user.MaxLoginWait - time.Second)
+				watcher.NeverSaw(presence.Offline)
+				Wait(3 * user.LoginWaitStep)
+				watcher.Wants(u, presence.Offline, presence.ActOffline)
+			})
+		})
+	}
 }
 
 // Connections that have sent no hello delay other logins for only a second.

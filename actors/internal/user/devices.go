@@ -24,7 +24,7 @@ type devices struct {
 	connected []deviceGateway // oldest first
 	ended     *[]endedSession // sessions whose lease expired, oldest first; nil if there was none
 	endings   endings         // why devices are absent
-	overdueAt int64           // when an expired lease was first extended because of queued logins, in unix ms; 0 if none is
+	waits     *[]loginWait    // leases that are extended because of queued logins; nil if there was none
 	rates     *rates          // nil until the user publishes
 }
 
@@ -126,9 +126,7 @@ func (d *devices) onAttached(m *messages.Subscribe) {
 		d.supersede(m.Endpoint, h.gateway.name, m.Attached)
 	}
 	h = d.put(m.Endpoint, m.Gateway)
-	if m.Attached > h.attachedAt {
-		h.attachedAt, d.overdueAt = m.Attached, 0
-	}
+	h.attachedAt = max(h.attachedAt, m.Attached)
 }
 
 // supersede tells a gateway that an endpoint has connected to another one at the time attached (unix ms).
@@ -405,38 +403,6 @@ func (d *devices) renewedElsewhere(session presence.Element) bool {
 	}
 	owner, _ := node.Table().Owner(d.record.id.Shard())
 	return (h == nil || !h.leaving) && slices.ContainsFunc(append(gateways, owner.ID), node.Flaps)
-}
-
-const (
-	// LoginWaitStep is the time by which a lease is extended while logins are queued.
-	LoginWaitStep = 2 * time.Second
-	// MaxLoginWait bounds the total time by which queued logins can extend a lease.
-	MaxLoginWait = time.Minute
-	// LoginQueueMemory is how long an owner assumes that logins are still queued. A refused client
-	// comes back within that time, even if it first spends its 15 s for a handshake on a node that does not answer.
-	LoginQueueMemory = 20 * time.Second
-)
-
-// awaitLogins extends expired leases while gateways keep logins waiting. The device may be waiting to reconnect, and
-// announcing Offline and then its return would add two fan-outs to the overload.
-func (d *devices) awaitLogins(now time.Time) {
-	if now.Sub(time.UnixMilli(d.grace.loginsQueuedAt.Load())).Abs() >= LoginQueueMemory {
-		d.overdueAt = 0
-		return
-	}
-	for _, e := range d.record.Kind(presence.KindSession) {
-		if s, ok := e.Value.(presence.Session); !ok || !s.Leased || e.Live(now) {
-			continue
-		}
-		if d.overdueAt == 0 {
-			d.overdueAt = now.UnixMilli()
-		}
-		if now.Sub(time.UnixMilli(d.overdueAt)) >= MaxLoginWait {
-			d.overdueAt = 0
-			return
-		}
-		d.record.GraceLease(e.Key, now.Add(LoginWaitStep).UnixMilli())
-	}
 }
 
 // awaitHandover extends expired leases while two nodes may hold the user, as after a partition. The owner does not know
