@@ -349,9 +349,10 @@ func (c *client) connectionEnded(l transport, code string, told time.Duration) {
 // redirect follows a node's request to connect to another node; c.mu is held.
 func (c *client) redirect(h *redirection) {
 	now, delay := time.Now(), h.delay
-	if c.since(c.welcomedAt, now) < settled {
-		delay += time.Duration(rand.Int64N(int64(minBackoff)))
+	if c.reduceBackoff(now); c.attempts > 0 {
+		delay += rand.N(backoff(c.attempts))
 	}
+	c.attempts = min(c.attempts, 100) + 1
 	c.run.recorder.Add(measure.Moves, 1)
 	c.noteLoss(now, now.Add(delay))
 	c.disconnect(backingOff)

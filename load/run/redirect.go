@@ -226,14 +226,20 @@ const (
 // backoff returns the upper bound of the random wait after a number of attempts.
 func backoff(attempts uint8) time.Duration { return min(minBackoff<<min(attempts, 10), maxBackoff) }
 
+// reduceBackoff forgets failed attempts, the more the longer the current connection has lasted; c.mu is held.
+func (c *client) reduceBackoff(now time.Time) {
+	if c.stage < watching {
+		return
+	}
+	for left := settled - c.since(c.welcomedAt, now); c.attempts > 0 && backoff(c.attempts-1) >= left; {
+		c.attempts--
+	}
+}
+
 // retryLater ends the connection or attempt and schedules the next one; c.mu is held.
 func (c *client) retryLater(next int32, retryAfter time.Duration) {
 	now := time.Now()
-	if c.stage >= watching {
-		for left := settled - c.since(c.welcomedAt, now); c.attempts > 0 && backoff(c.attempts-1) >= left; {
-			c.attempts--
-		}
-	}
+	c.reduceBackoff(now)
 	c.disconnect(backingOff)
 	c.deferTarget(retryAfter, now)
 	wait := c.chooseTarget(next, now) + rand.N(backoff(c.attempts)) // not seeded: it depends on the node

@@ -104,6 +104,19 @@ func TestHintsAreFollowed(t *testing.T) {
 	}
 }
 
+// As in the SDKs, the refusals of a login do not lengthen the back-off after a later move.
+func TestMoveOfASettledConnectionResetsTheBackoff(t *testing.T) {
+	t.Parallel()
+	for lasted, want := range map[time.Duration]uint8{0: 4, settled: 1} {
+		r := &Run{began: time.Now().Add(-lasted), recorder: measure.NewRecorder(time.Now()), wheel: wheel.New(time.Millisecond, 64)}
+		c := &client{run: r, stage: ready, attempts: 3}
+		c.redirect(&redirection{})
+		if c.attempts != want {
+			t.Errorf("after a connection of %s: %d attempts, want %d", lasted, c.attempts, want)
+		}
+	}
+}
+
 func TestHintsThatAreNotFollowed(t *testing.T) {
 	t.Parallel()
 	secure, err := socket.ParseTarget("https://one.example", nil)
