@@ -98,6 +98,7 @@ type client struct {
 	arriving      bool // holds a slot in Run.arriving
 	plannedLoss   bool // the scenario caused the last loss of the connection
 	publishSent   bool // the user's pending publish has been sent at least once
+	inputOwed     bool // the user gave input while the device was reconnecting
 	watchRetry    bool // a resend of the watch list is scheduled on this connection
 	newSession    bool // the session is new and has not been ready yet
 	reconnected   bool // has lost a connection or failed an attempt at least once

@@ -137,11 +137,18 @@ func (r *Run) reportInput(ctx context.Context) {
 		for due := int(float64(len(r.clients)) * float64(time.Since(began)) / float64(every)); done < due; done++ {
 			c := &r.clients[done%len(r.clients)]
 			c.mu.Lock()
-			if c.stage == ready && c.publishes() && c.slow != stopped {
-				c.transport.active()
-			}
+			c.input()
 			c.mu.Unlock()
 		}
+	}
+}
+
+// input reports user input. A device that is reconnecting does so on its return, or its user would fade to idle. c.mu
+// must be held.
+func (c *client) input() {
+	c.inputOwed = c.wasReady && c.stage != ready
+	if c.stage == ready && c.publishes() && c.slow != stopped {
+		c.transport.active()
 	}
 }
 

@@ -94,6 +94,9 @@ func (c *client) arrived(now time.Time) {
 	if !c.publishes() || c.slow == stopped { // a device that has stopped reading would never see the response
 		return
 	}
+	if c.inputOwed {
+		defer c.input() // after the publish, which may have to restore the session
+	}
 	if c.plannedLoss {
 		r.ledger.Postpone(c.user, r.time(c.attemptAt))
 	}

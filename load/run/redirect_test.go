@@ -234,3 +234,25 @@ func TestALostNetworkIsSilent(t *testing.T) {
 		t.Errorf("%v: %d came back, %v", err, back, o.Values)
 	}
 }
+
+// inputCounter is a transport that counts reports of input.
+type inputCounter struct {
+	transport
+	inputs int
+}
+
+func (*inputCounter) publish(population.State) {}
+func (i *inputCounter) active()                { i.inputs++ }
+
+func TestInputDuringAReconnectIsReportedOnce(t *testing.T) {
+	t.Parallel()
+	c, line := &New(configFor(t, newFake(t), nil)).clients[0], &inputCounter{}
+	c.stage, c.wasReady = backingOff, true
+	c.input()
+	c.transport = line
+	for range 2 {
+		if c.arrived(time.Now()); line.inputs != 1 {
+			t.Fatalf("%d reports of input, want 1", line.inputs)
+		}
+	}
+}
