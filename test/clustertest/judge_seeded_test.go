@@ -93,9 +93,9 @@ func TestLostPublishIsFound(t *testing.T) {
 }
 
 func TestFadingIsNoLoss(t *testing.T) {
-	said := ack{user: 1, version: 1 << 16, state: calm}
+	said := ack{user: 1, due: time.UnixMilli(1), version: 41 << 16, state: calm} // it took 40 ms to reach the owner
 	idle := shown{presence.AvailableIdle, presence.ActInactive}
-	later := said.version + presence.Version(presence.DefaultRules.IdleAfter.Milliseconds()<<16)
+	later := presence.Version(said.due.Add(presence.DefaultRules.IdleAfter).UnixMilli() << 16)
 	check := func(a ack, read item, want ...string) {
 		t.Helper()
 		expect(t, lost([]ack{a}, map[int]item{1: read}, func(ack) bool { return false }), want...)

@@ -94,11 +94,12 @@ func lost(acks []ack, truth map[int]item, excused func(ack) bool) []string {
 	return out
 }
 
-// faded reports whether an available user has been silent long enough to be shown as idle.
+// faded reports whether an available user has been silent long enough to be shown as idle. That time counts from
+// the publish, which is older than its version.
 func faded(a ack, now item) bool {
 	idle := shown{presence.AvailableIdle, presence.ActInactive}
 	return a.state.availability == presence.Available && now.state == idle &&
-		now.version.Millis()-a.version.Millis() >= presence.DefaultRules.IdleAfter.Milliseconds()
+		now.version.Millis()-a.due.UnixMilli() >= presence.DefaultRules.IdleAfter.Milliseconds()
 }
 
 // ghosts finds users without a device who are still shown.
