@@ -81,7 +81,7 @@ func loseGatewayOfAWatchedDevice(n *Network) (nodes []*PeerNode, u presence.User
 // there, but for at most a minute.
 func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 	testkit.Slow(t)
-	for name, queuedFor := range map[string]time.Duration{"the queue ends": 30 * time.Second, "it does not": time.Hour} {
+	for name, queuedFor := range map[string]time.Duration{"the queue ends": 20 * time.Second, "it does not": time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			InNetwork(t, func(t *testing.T, n *Network) {
 				nodes, u, d := loseGatewayOfAWatchedDevice(n)
@@ -91,10 +91,11 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 				stop := nodes[0].QueueLogins()
 				defer stop()
 				defer time.AfterFunc(queuedFor, stop).Stop()
-				kept := min(queuedFor, presence.DefaultPolicy(Home).Grace+user.MaxLoginWait)
+				most := presence.DefaultPolicy(Home).Grace + user.MaxLoginWait
+				kept := min(queuedFor, most)
 				Wait(kept - time.Second)
 				d.NeverSaw(presence.Offline)
-				Wait(user.LoginQueueMemory + 2*user.LoginWaitStep)
+				Wait(min(2*queuedFor+user.LoginQueueMemory, most) - kept + 2*user.LoginWaitStep)
 				d.Wants(u, presence.Offline, presence.ActOffline)
 			})
 		})
@@ -115,6 +116,31 @@ func TestDeviceStaysOnlineUntilAPostponedLoginIsDue(t *testing.T) {
 		Wait(user.LoginQueueMemory - 15*time.Second + 4*user.LoginWaitStep)
 		d.Wants(u, presence.Offline, presence.ActOffline)
 	})
+}
+
+// The longer a queue has lasted, the longer its last refused clients back off.
+func TestDeviceStaysOnlineDuringItsBackoff(t *testing.T) {
+	testkit.Slow(t)
+	for lasted, backoff := range map[time.Duration]time.Duration{8 * time.Second: 8 * time.Second, time.Minute: 30 * time.Second} {
+		InNetwork(t, func(t *testing.T, n *Network) {
+			nodes := n.Measuring()
+			u := n.UserOn("n2", "caller")
+			nodes[2].Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
+			watcher := nodes[1].Connect(Bob, "desk")
+			Wait(time.Second)
+			watcher.Add(u)
+			for range lasted / (time.Second / 4) {
+				nodes[0].ExpectLogin(0)
+				Wait(time.Second / 4)
+			}
+			n.KillNode("n3")
+			n.Members("n1", "n2")
+			Wait(backoff + user.LoginQueueMemory - 2*time.Second)
+			watcher.NeverSaw(presence.Offline)
+			Wait(3 * user.LoginWaitStep)
+			watcher.Wants(u, presence.Offline, presence.ActOffline)
+		})
+	}
 }
 
 // In a rolling restart a device loses one gateway after the other, and the queue of logins may never end.

@@ -12,6 +12,9 @@ import (
 // announceEvery is the interval at which the owners hear that logins are queued. They remember it for much longer.
 const announceEvery = 500 * time.Millisecond
 
+// maxBackoff is the longest time that a client adds to a Retry-After.
+const maxBackoff = 30 * time.Second
+
 // loginQueue tells all owners that this gateway keeps logins waiting, so that they do not show those devices as offline.
 type loginQueue struct {
 	env   *env.Env
@@ -21,20 +24,23 @@ type loginQueue struct {
 	mu    sync.Mutex
 	armed bool      // the timer is set
 	fresh bool      // a login was kept waiting since the last announcement
+	since time.Time // when the announcements began
 	until time.Time // when the last login is expected
 }
 
-// ExpectLogin records that a client was kept waiting, and is expected after the given time.
+// ExpectLogin records that a client was kept waiting, and is expected after the given time and its back-off. That
+// doubles with each refusal, so it is at most about as long as the queue has lasted.
 func (c *Control) ExpectLogin(after time.Duration) {
 	q, now := &c.queue, c.env.Now()
 	q.note()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.armed {
+		q.since = now
 		q.env.Wheel.Schedule(&q.timer, now)
 	}
 	q.armed, q.fresh = true, true
-	if at := now.Add(after); at.After(q.until) {
+	if at := now.Add(after + min(now.Sub(q.since), maxBackoff)); at.After(q.until) {
 		q.until = at
 	}
 }

@@ -12,8 +12,8 @@ const (
 	LoginWaitStep = 2 * time.Second
 	// MaxLoginWait bounds the total time by which queued logins can extend a lease.
 	MaxLoginWait = time.Minute
-	// LoginQueueMemory is how long an owner assumes that logins are still queued. After its first refusals a client
-	// comes back within that time, even if it spends its 15 s for a handshake on a node that does not answer.
+	// LoginQueueMemory is how long an owner assumes that logins are still queued. An expected client
+	// comes back within that time, even if it first spends its 15 s for a handshake on a node that does not answer.
 	LoginQueueMemory = 20 * time.Second
 )
 
