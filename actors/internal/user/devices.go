@@ -351,6 +351,16 @@ func (d *devices) withGrace(e presence.Element, now time.Time) presence.Element 
 	return e
 }
 
+// withLongerLease returns the old owner's session with the lease of the local copy of the same write, if that is longer.
+// A merge prefers the longer lease, and would otherwise discard the last activity, which only the old owner knows.
+func (d *devices) withLongerLease(e presence.Element) presence.Element {
+	was, _ := d.record.Get(e.Key)
+	if s, ok := e.Value.(presence.Session); ok && s.Leased && was.Stamp == e.Stamp {
+		e.Expires = max(e.Expires, was.Expires)
+	}
+	return e
+}
+
 // alive reports whether an endpoint has a session with a running lease.
 func (d *devices) alive(endpoint string, now time.Time) bool {
 	e, _ := d.record.Get(presence.SessionKey(endpoint))
@@ -366,6 +376,15 @@ func (d *devices) anyAlive(now time.Time) bool {
 		}
 	}
 	return false
+}
+
+// holdLeases extends the expired leases of devices that may still be there. Call it before deriving a state for
+// watchers: a lease can expire at any time, and its timer fires later.
+func (d *devices) holdLeases(now time.Time) {
+	d.extendLeases(now)
+	d.awaitLogins(now)
+	d.awaitHandover(now)
+	d.awaitRenewals(now)
 }
 
 // extendLeases extends expired leases whose renewals may be going to another node, because this node cannot reach the

@@ -23,6 +23,7 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 	r := &u.record
 	now := u.owner.Now()
 	r.maybeLost = r.maybeLost || u.owner.Strict()
+	u.devices.holdLeases(now)
 	alive := u.devices.aliveSessions(nil, nil, now)
 	r.noteUse()
 	for _, e := range c.Elements {
@@ -183,7 +184,7 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 	alive := u.devices.aliveSessions(elements, m.Hosts, now)
 	r.noteUse()
 	for _, e := range elements {
-		if r.merge(e, now) {
+		if r.merge(u.devices.withLongerLease(e), now) {
 			f.elements = append(f.elements, e)
 		}
 	}

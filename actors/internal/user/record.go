@@ -170,10 +170,7 @@ func (u *user) endLeases(now time.Time) {
 	if u.devices.ownerDied(now) {
 		u.devices.shortenUnknownLeases(now, u.devices.leaseGrace(now))
 	}
-	u.devices.extendLeases(now)
-	u.devices.awaitLogins(now)
-	u.devices.awaitHandover(now)
-	u.devices.awaitRenewals(now)
+	u.devices.holdLeases(now)
 	u.devices.forgetEndings()
 	over := false
 	for _, e := range r.Kind(presence.KindSession) {
@@ -303,6 +300,7 @@ func (u *user) commit(f *pendingCommit) {
 		return
 	}
 	now := u.owner.Now()
+	u.devices.holdLeases(now)
 	r.Compact(now, keepCleared)
 	if cleared := r.ClearErased(); len(cleared) > 0 { // a handoff can bring a marker without tombstones, or elements from before it
 		f.elements, f.choices = append(f.elements, cleared...), append(f.choices, choicesOf(cleared)...)
