@@ -85,11 +85,12 @@ type client struct {
 	lostAt        moment
 	onlineAt      moment // when the scenario last gave the device a network; delivery waits count from then
 	welcomedAt    moment // when the current connection was welcomed
+	usedAt        moment // when the user last gave input or chose a state
 	lastAck       moment
-	snapshotsLeft int32    // snapshots still expected
-	target        int32    // index of the node of the current connection or the next attempt
-	retryAt       []moment // when each target's Retry-After ends; nil until a node has sent one
-	displacedBy   int16    // 1-based number of the fault that the device has not recovered from, or 0
+	snapshotsLeft int32     // snapshots still expected
+	target        int32     // index of the node of the current connection or the next attempt
+	retryAt       *[]moment // when each target's Retry-After ends; nil until a node has sent one
+	displacedBy   int16     // 1-based number of the fault that the device has not recovered from, or 0
 	attempts      uint8
 	stage         stage
 	slow          slowness // constant once the run has begun
@@ -98,7 +99,7 @@ type client struct {
 	arriving      bool // holds a slot in Run.arriving
 	plannedLoss   bool // the scenario caused the last loss of the connection
 	publishSent   bool // the user's pending publish has been sent at least once
-	inputOwed     bool // the user gave input while the device was reconnecting
+	inputOwed     bool // no node has confirmed the last input
 	watchRetry    bool // a resend of the watch list is scheduled on this connection
 	newSession    bool // the session is new and has not been ready yet
 	reconnected   bool // has lost a connection or failed an attempt at least once
@@ -158,7 +159,7 @@ func (c *client) login(due time.Time, s population.State) bool {
 	}
 	c.arriving = c.run.arriving != nil
 	c.stage, c.attemptAt, c.state, c.plannedLoss = dialling, c.run.moment(due), s, false
-	c.onlineAt, c.known = c.attemptAt, true
+	c.onlineAt, c.usedAt, c.known = c.attemptAt, c.attemptAt, true
 	c.run.waiting.Add(1)
 	c.run.dials <- c // never blocks: the channel has room for every device
 	return true

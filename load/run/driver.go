@@ -143,10 +143,10 @@ func (r *Run) reportInput(ctx context.Context) {
 	}
 }
 
-// input reports user input. A device that is reconnecting does so on its return, or its user would fade to idle. c.mu
-// must be held.
+// input reports user input. If no node confirms it, the device repeats it on its next connection, or its user would
+// fade to idle. c.mu must be held.
 func (c *client) input() {
-	c.inputOwed = c.wasReady && c.stage != ready
+	c.usedAt, c.inputOwed = c.run.moment(time.Now()), c.wasReady
 	if c.stage == ready && c.publishes() && c.slow != stopped {
 		c.transport.active()
 	}

@@ -39,6 +39,7 @@ type fakeNode struct {
 	pingAfterMs int64
 	pinged      func(*messages.Ping) bool
 	active      map[string]bool      // users who have reported input
+	idle        []int64              // the idle times in publishes, in ms
 	renewed     []string             // the tokens received in renewals
 	left        map[string]time.Time // when a user's last connection ended
 	clock       uint64               // the time in the welcome
@@ -135,6 +136,9 @@ func (n *fakeNode) state(user string) *messages.PresenceItem {
 
 func (n *fakeNode) publish(p *peer, id uint64, s *messages.SourcePublish) {
 	n.published++
+	if s.IdleMs != nil {
+		n.idle = append(n.idle, *s.IdleMs)
+	}
 	if n.refuse != nil && n.refuse(n.published) {
 		n.send(p, &messages.ServerFrame{Id: id, Frame: &messages.ServerFrame_Error{Error: &messages.Failure{Code: cmp.Or(n.code, "publish_rate")}}})
 		return

@@ -113,6 +113,7 @@ func (c *client) arrived(now time.Time) {
 func (c *client) publish(p measure.Publish) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.usedAt = max(c.usedAt, c.run.moment(p.Due))
 	return c.publishLocked(p)
 }
 
@@ -171,6 +172,8 @@ func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 		if c.snapshotsLeft -= int32(refused); refused > 0 && c.informed() && c.stage == watching {
 			c.arrived(now)
 		}
+	case inputID:
+		c.inputOwed = false
 	case byeID:
 		c.known = false
 	case tokenID:

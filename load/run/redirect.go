@@ -252,20 +252,24 @@ func (c *client) deferTarget(retryAfter time.Duration, now time.Time) {
 	if retryAfter <= 0 {
 		return
 	}
-	for len(c.retryAt) <= int(c.target) {
-		c.retryAt = append(c.retryAt, 0)
+	if c.retryAt == nil {
+		c.retryAt = new([]moment)
 	}
-	c.retryAt[c.target] = max(c.retryAt[c.target], c.run.moment(now.Add(retryAfter)))
+	for len(*c.retryAt) <= int(c.target) {
+		*c.retryAt = append(*c.retryAt, 0)
+	}
+	at := &(*c.retryAt)[c.target]
+	*at = max(*at, c.run.moment(now.Add(retryAfter)))
 }
 
 // chooseTarget selects the first node, starting at index next, that has no Retry-After in force, or else the one whose
 // Retry-After ends first. It returns how long to wait for that node. c.mu must be held.
 func (c *client) chooseTarget(next int32, now time.Time) time.Duration {
 	remaining := func(target int32) time.Duration {
-		if int(target) >= len(c.retryAt) {
+		if c.retryAt == nil || int(target) >= len(*c.retryAt) {
 			return 0
 		}
-		return max(-c.since(c.retryAt[target], now), 0)
+		return max(-c.since((*c.retryAt)[target], now), 0)
 	}
 	c.target = next
 	if c.virtual() {

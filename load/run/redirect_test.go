@@ -1,6 +1,7 @@
 package run
 
 import (
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -101,6 +102,28 @@ func TestHintsAreFollowed(t *testing.T) {
 	v := o.Values
 	if err != nil || v["moves"] != 20 || v["connected"] != 40 || v["repeated"] == 0 || v["disconnected"] != 0 || v["failed_connects"] != 0 || v["lost"] != 0 {
 		t.Errorf("%v: %v", err, v)
+	}
+	staying.mu.Lock()
+	defer staying.mu.Unlock()
+	if len(staying.idle) < 20 || slices.Max(staying.idle) < 20 {
+		t.Errorf("after a move of 20 ms, 20 devices reported the idle times %v", staying.idle)
+	}
+}
+
+func TestRepeatedMoveBacksOff(t *testing.T) {
+	t.Parallel()
+	const devices, attempts = 100, 10
+	r := &Run{began: time.Now(), recorder: measure.NewRecorder(time.Now()), wheel: wheel.New(time.Second, 64), dials: make(chan *client, devices)}
+	r.wheel.Advance(r.began)
+	for range devices {
+		c := &client{run: r, stage: dialling, attempts: attempts}
+		c.timer.Target = c
+		c.redirect(&redirection{})
+	}
+	r.wheel.Advance(r.began.Add(maxBackoff / 2))
+	early := len(r.dials)
+	if r.wheel.Advance(time.Now().Add(maxBackoff + time.Second)); early == devices || len(r.dials) != devices {
+		t.Errorf("of %d devices, %d dialled in the first half of the back-off and %d by its end", devices, early, len(r.dials))
 	}
 }
 
@@ -244,15 +267,16 @@ type inputCounter struct {
 func (*inputCounter) publish(population.State) {}
 func (i *inputCounter) active()                { i.inputs++ }
 
-func TestInputDuringAReconnectIsReportedOnce(t *testing.T) {
+func TestInputIsRepeatedUntilItIsConfirmed(t *testing.T) {
 	t.Parallel()
 	c, line := &New(configFor(t, newFake(t), nil)).clients[0], &inputCounter{}
 	c.stage, c.wasReady = backingOff, true
 	c.input()
 	c.transport = line
-	for range 2 {
-		if c.arrived(time.Now()); line.inputs != 1 {
-			t.Fatalf("%d reports of input, want 1", line.inputs)
-		}
+	c.arrived(time.Now())
+	c.arrived(time.Now())
+	c.onDone(inputID, 0, 0, time.Now())
+	if c.arrived(time.Now()); line.inputs != 2 {
+		t.Errorf("%d reports of input, want 2", line.inputs)
 	}
 }

@@ -84,9 +84,11 @@ func (w *socketTransport) watch() {
 }
 
 func (w *socketTransport) publish(s population.State) {
-	w.write(&messages.ClientFrame{Id: publishID, Frame: &messages.ClientFrame_Publish{Publish: &messages.SourcePublish{
-		Source: "client", Availability: s.Availability(), Activity: s.Activity(),
-	}}})
+	p := &messages.SourcePublish{Source: "client", Availability: s.Availability(), Activity: s.Activity()}
+	if c := w.client; c.reconnected { // the nodes that knew the last activity may be gone
+		p.IdleMs = new(c.since(c.usedAt, time.Now()).Milliseconds())
+	}
+	w.write(&messages.ClientFrame{Id: publishID, Frame: &messages.ClientFrame_Publish{Publish: p}})
 }
 
 func (w *socketTransport) ack(seq uint64) {

@@ -27,6 +27,7 @@ type request struct {
 	Source         string          `json:"source,omitempty"`
 	Availability   string          `json:"availability,omitempty"`
 	Activity       string          `json:"activity,omitempty"`
+	IdleMS         *int64          `json:"idleMs,omitempty"`
 	Active         bool            `json:"active,omitempty"`
 	Add            *[]string       `json:"add,omitempty"`
 	Replace        bool            `json:"replace,omitempty"`
@@ -51,6 +52,7 @@ func Encode(f *messages.ClientFrame) ([]byte, error) {
 		r.LazyAcks, r.UnstoredList = h.LazyAcks, h.UnstoredList
 	case *messages.ClientFrame_Publish:
 		r = request{Type: "publish", Source: x.Publish.Source, Availability: x.Publish.Availability, Activity: x.Publish.Activity}
+		r.IdleMS = x.Publish.IdleMs
 	case *messages.ClientFrame_Watch:
 		r = request{Type: "watch", Add: new(append([]string{}, x.Watch.Add...)), Replace: x.Watch.Replace}
 	case *messages.ClientFrame_WatchGroup:

@@ -41,3 +41,10 @@ func TestTimesPassBothWays(t *testing.T) {
 		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 }
+
+func TestIdleTimeOfZeroIsWritten(t *testing.T) {
+	got, err := Encode(&messages.ClientFrame{Frame: &messages.ClientFrame_Publish{Publish: &messages.SourcePublish{IdleMs: new(int64(0))}}})
+	if want := `{"type":"publish","idleMs":0}`; err != nil || string(got) != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}
