@@ -16,10 +16,7 @@ import (
 	loadreport "rollcall/load/report"
 )
 
-const (
-	officePeople = 5000
-	officeLength = 100 * time.Second // after 40 s of logins; it outlasts the longest fault and its repair
-)
+const officePeople = 5000
 
 // office is a run of the load tester's scenario of that name. Each round of a soak has its own, because the load tester
 // compares all watches, counts and windows with the truth only at its end.
@@ -27,15 +24,16 @@ type office struct {
 	process *nodetest.Process
 	output  nodetest.Log
 	report  string // the path without its extension
+	length  time.Duration
 }
 
 // openOffice returns when everybody has logged in.
-func openOffice(c *cluster) (*office, error) {
-	o, key := &office{report: filepath.Join(c.dir, "office")}, filepath.Join(c.dir, "office.key")
+func openOffice(c *cluster, length time.Duration) (*office, error) {
+	o, key := &office{report: filepath.Join(c.dir, "office"), length: length}, filepath.Join(c.dir, "office.key")
 	if err := errors.Join(os.RemoveAll(o.report+".json"), os.WriteFile(key, base64.RawURLEncoding.AppendEncode(nil, c.issuer.key.Seed()), 0o600)); err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(c.program, "loadtest", "run", "office", "--plain", "--users", fmt.Sprint(officePeople), "--duration", officeLength.String(),
+	cmd := exec.Command(c.program, "loadtest", "run", "office", "--plain", "--users", fmt.Sprint(officePeople), "--duration", length.String(),
 		"--report", o.report, "--issuer", c.issuer.url, "--issuer-key", key, "--audience", audience)
 	for _, n := range c.nodes {
 		cmd.Args = append(cmd.Args, "--target", n.url(""), "--admin", n.admin(""))
@@ -56,7 +54,7 @@ func openOffice(c *cluster) (*office, error) {
 
 // outcome waits for the end of the run.
 func (o *office) outcome() (*loadreport.Outcome, error) {
-	_ = o.process.Wait(officeLength + soakPatience) // a fault breaks the scenario's objectives for latency
+	_ = o.process.Wait(o.length + soakPatience) // a fault breaks the scenario's objectives for latency
 	o.process.Kill()
 	return loadreport.Read(o.report + ".json")
 }

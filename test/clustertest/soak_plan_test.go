@@ -43,6 +43,14 @@ func (r soakRound) parts() bool {
 	return slices.ContainsFunc(r.begin, func(st step) bool { return st.verb == "part" })
 }
 
+// officeLength returns how long the office's load must last, after its logins, to outlast the fault and its repair.
+func (r soakRound) officeLength() time.Duration {
+	if slices.ContainsFunc(slices.Concat(r.begin, r.undo), func(st step) bool { return st.verb == "program" }) {
+		return 270 * time.Second
+	}
+	return 100 * time.Second
+}
+
 // soakPlan holds the faults of one seed.
 type soakPlan struct {
 	seed   uint64
@@ -100,12 +108,13 @@ func newSoakPlan(seed uint64, length time.Duration) (*soakPlan, error) {
 	return plan, nil
 }
 
+// rollingSteps pauses between the nodes, as docs/upgrading.md asks where logins have to wait.
 func rollingSteps(nodes []string, program string) string {
 	var steps []string
 	for _, n := range nodes {
-		steps = append(steps, "stop "+n, "program "+n+" "+program, "start "+n)
+		steps = append(steps, fmt.Sprintf("stop %[1]s; program %[1]s %[2]s; start %[1]s", n, program))
 	}
-	return strings.Join(steps, "; ")
+	return strings.Join(steps, "; traffic 1m; ")
 }
 
 // aimed returns the fault with a victim and a length.

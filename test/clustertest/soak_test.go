@@ -91,7 +91,7 @@ func (s *soak) run() {
 		progress("soak: %s", s.label)
 		if s.plan.office > 0 {
 			var err error
-			s.office, err = openOffice(s.cluster)
+			s.office, err = openOffice(s.cluster, r.officeLength())
 			s.verdict("logins of the office", err)
 		}
 		s.perform(r.begin)
