@@ -143,6 +143,18 @@ func TestDeviceStaysOnlineDuringItsBackoff(t *testing.T) {
 	}
 }
 
+func TestBackoffOfALoneClientIsAwaited(t *testing.T) {
+	testkit.Slow(t)
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes, _, watcher := loseGatewayOfAWatchedDevice(n)
+		for _, backoff := range []int{1, 3, 5, 10, 28} {
+			nodes[0].ExpectLogin(time.Second)
+			Wait(time.Duration(1+backoff) * time.Second)
+		}
+		watcher.NeverSaw(presence.Offline)
+	})
+}
+
 // In a rolling restart a device loses one gateway after the other, and the queue of logins may never end.
 func TestEachLostConnectionGetsTheWholeLoginWait(t *testing.T) {
 	testkit.Slow(t)

@@ -25,7 +25,7 @@ type ConnLimiter struct {
 	now     func() time.Time
 
 	refused   func(Refused)            // called when a connection is closed because of a limit
-	postponed func(wait time.Duration) // called when a client is told to wait for its turn
+	postponed func(wait time.Duration) // called when a client is told to come back because the node is busy or full
 
 	mu       sync.Mutex
 	most     int // maximum number of connections of both kinds, derived from the limit of open files
@@ -93,10 +93,13 @@ func (l *ConnLimiter) Acquire(remote string) (ConnSlot, error) {
 	defer l.mu.Unlock()
 	switch {
 	case l.total >= min(l.limits.Sockets, socketsOf(l.most)):
-		return ConnSlot{}, ErrConnections.After(spread())
+		wait := spread()
+		l.postponed(wait)
+		return ConnSlot{}, ErrConnections.After(wait)
 	case l.sockets[from] >= l.limits.PerAddress:
 		return ConnSlot{}, ErrAddress
 	case l.short(now):
+		l.postponed(ErrMemory.RetryAfter)
 		return ConnSlot{}, ErrMemory
 	}
 	if ok, _ := l.rate.Take(now, l.limits.Handshakes); !ok {

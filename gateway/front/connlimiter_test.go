@@ -239,3 +239,16 @@ func TestClientsBeyondTheRateGetConsecutiveTurns(t *testing.T) {
 		}
 	}
 }
+
+// A client that a full node turns away may be one that a drain has moved, so the owners must wait for it too.
+func TestOwnersHearOfClientsThatAFullNodeRefuses(t *testing.T) {
+	for name, limits := range map[string]Limits{"sockets": {Sockets: 1, Memory: 2000}, "memory": {Memory: 1000}} {
+		l, _ := limiterFor(limits)
+		var announced time.Duration
+		l.postponed, l.measure = func(wait time.Duration) { announced = wait }, func() int64 { return 1000 }
+		_, _ = l.Acquire("10.0.0.1:1")
+		if _, err := l.Acquire("10.0.0.1:1"); err == nil || announced != Refusal(err).RetryAfter {
+			t.Errorf("%s: the refusal is %v, and the owners hear of %s", name, err, announced)
+		}
+	}
+}

@@ -24,7 +24,7 @@ type loginQueue struct {
 	mu    sync.Mutex
 	armed bool      // the timer is set
 	fresh bool      // a login was kept waiting since the last announcement
-	since time.Time // when the announcements began
+	since time.Time // when the queue began; a gap of up to maxBackoff does not end it
 	until time.Time // when the last login is expected
 }
 
@@ -35,8 +35,10 @@ func (c *Control) ExpectLogin(after time.Duration) {
 	q.note()
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.armed {
+	if now.Sub(q.until) > maxBackoff {
 		q.since = now
+	}
+	if !q.armed {
 		q.env.Wheel.Schedule(&q.timer, now)
 	}
 	q.armed, q.fresh = true, true
