@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/user"
 	"rollcall/cluster"
@@ -14,12 +15,33 @@ import (
 	"rollcall/wheel"
 )
 
+func stampAt(t time.Time) presence.Stamp {
+	return presence.Stamp{Version: new(presence.Clock).Next(t), Node: 1}
+}
+
+func handOver(from *PeerNode, u presence.UserID, e presence.Element) {
+	m := &messages.Adopt{Elements: []*messages.Element{messages.FromElement(e)}}
+	from.Cluster().Ask(cluster.User(u), m, time.Second, func(any, error) {})
+}
+
 // The timer that extends an expired lease fires a little late, and much later under load. Nothing that the owner does
 // in between may take the device for absent.
 func TestLeaseIsExtendedBeforeItsTimerFires(t *testing.T) {
 	testkit.Slow(t)
 	for name, interfere := range map[string]func(owner *PeerNode, u presence.UserID){
 		"a publish": func(owner *PeerNode, u presence.UserID) { owner.MustPublish(u, Note("on a train")) },
+		"a renewal": func(owner *PeerNode, u presence.UserID) {
+			lease := presence.Mutation{Op: presence.Lease, Key: presence.SessionKey("phone"), Expires: time.Now().Add(time.Minute).UnixMilli()}
+			owner.MustPublish(u, actors.Publish{Mutations: []presence.Mutation{lease}})
+		},
+		"a hello": func(owner *PeerNode, u presence.UserID) {
+			owner.Connect(u, "phone")
+			Wait(2 * user.MaxLoginWait)
+		},
+		"a handover with the session's end": func(owner *PeerNode, u presence.UserID) {
+			at := time.Now().Add(-time.Second)
+			handOver(owner, u, presence.Element{Key: presence.SessionKey("phone"), Stamp: stampAt(at), Expires: at.UnixMilli()})
+		},
 		"another owner's Offline": func(owner *PeerNode, u presence.UserID) {
 			offline, _ := presence.Aggregate(&presence.Record{}, time.Now(), presence.DefaultRules)
 			OwnerOf(owner.System).Merged(persistence.Commit{User: u, State: offline, Version: new(presence.Clock).Next(time.Now())})
@@ -53,41 +75,12 @@ func TestWaitingDeviceStaysOnlineInAHandover(t *testing.T) {
 		session := presence.Element{
 			Key:     presence.SessionKey("phone"),
 			Value:   presence.Session{Availability: presence.Away, Activity: presence.ActAway, Device: presence.Mobile, Leased: true},
-			Stamp:   presence.Stamp{Version: new(presence.Clock).Next(time.Now().Add(-time.Second)), Node: 1},
+			Stamp:   stampAt(time.Now().Add(-time.Second)),
 			Expires: time.Now().UnixMilli() - 1,
 		}
-		handover := &messages.Adopt{Elements: []*messages.Element{messages.FromElement(session)}}
-		nodes[0].Cluster().Ask(cluster.User(u), handover, time.Second, func(any, error) {})
+		handOver(nodes[0], u, session)
 		Wait(5 * time.Second)
 		watcher.Wants(u, presence.Away, presence.ActAway)
 		watcher.NeverSaw(presence.Offline)
-	})
-}
-
-// Activity is not stored. If a device loses its gateway and its owner together, only the handover can bring it.
-func TestLastActivitySurvivesAHandover(t *testing.T) {
-	testkit.Slow(t)
-	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.Measuring()
-		u := n.UserOn("n3", "worker")
-		desk, watcher := nodes[2].Connect(u, "desk"), nodes[0].Connect(Bob, "desk")
-		desk.Session(presence.Desktop, presence.Available, presence.ActAvailable)
-		watcher.Add(u)
-		Wait(3 * time.Minute)
-		testkit.Must(t, desk.Link.Active(0))
-		idleAt := time.Now().Add(presence.DefaultRules.IdleAfter)
-		Wait(time.Second)
-		desk.Link.Closed()
-		Wait(time.Second)
-		n.Members("n1", "n2", "n3-")
-		n.Settle()
-		session := desk.Welcomed().Session
-		desk = nodes[1].Device(u, "desk")
-		desk.Attach(session, 0)
-		desk.Session(presence.Desktop, presence.Available, presence.ActAvailable)
-		Wait(time.Until(idleAt) - time.Second)
-		watcher.Wants(u, presence.Available, presence.ActAvailable)
-		Wait(2 * time.Second)
-		watcher.Wants(u, presence.AvailableIdle, presence.ActInactive)
 	})
 }

@@ -2403,8 +2403,9 @@ type Adopt struct {
 	Version       uint64                 `protobuf:"fixed64,3,opt,name=version,proto3" json:"version,omitempty"`
 	Told          uint64                 `protobuf:"fixed64,4,opt,name=told,proto3" json:"told,omitempty"` // the newest version that was sent to watchers but is not stored
 	Hosts         []*Host                `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
-	Registrations []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"` // all watchers, sent in the last part; if empty, they register again themselves
-	Endings       []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"`           // the devices that are absent, but whose sessions have not ended yet
+	Registrations []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"`                                                                    // all watchers, sent in the last part; if empty, they register again themselves
+	Endings       []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"`                                                                              // the devices that are absent, but whose sessions have not ended yet
+	Reported      map[string]int64       `protobuf:"bytes,211,rep,name=reported,proto3" json:"reported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by key, the last reported activity of sessions whose last_active is assumed; Unix ms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2484,6 +2485,13 @@ func (x *Adopt) GetRegistrations() []*Register {
 func (x *Adopt) GetEndings() []*Ending {
 	if x != nil {
 		return x.Endings
+	}
+	return nil
+}
+
+func (x *Adopt) GetReported() map[string]int64 {
+	if x != nil {
+		return x.Reported
 	}
 	return nil
 }
@@ -3968,7 +3976,7 @@ const file_node_proto_rawDesc = "" +
 	"\vlogins_wait\x18\x01 \x01(\bR\n" +
 	"loginsWait\"$\n" +
 	"\fHandoffState\x12\x14\n" +
-	"\x05state\x18\x01 \x01(\rR\x05state\"\xa7\x02\n" +
+	"\x05state\x18\x01 \x01(\rR\x05state\"\xa3\x03\n" +
 	"\x05Adopt\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
@@ -3976,7 +3984,11 @@ const file_node_proto_rawDesc = "" +
 	"\x04told\x18\x04 \x01(\x06R\x04told\x12'\n" +
 	"\x05hosts\x18\x05 \x03(\v2\x11.rollcall.v1.HostR\x05hosts\x12;\n" +
 	"\rregistrations\x18\x06 \x03(\v2\x15.rollcall.v1.RegisterR\rregistrations\x12.\n" +
-	"\aendings\x18\xd2\x01 \x03(\v2\x13.rollcall.v1.EndingR\aendings\"v\n" +
+	"\aendings\x18\xd2\x01 \x03(\v2\x13.rollcall.v1.EndingR\aendings\x12=\n" +
+	"\breported\x18\xd3\x01 \x03(\v2 .rollcall.v1.Adopt.ReportedEntryR\breported\x1a;\n" +
+	"\rReportedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"v\n" +
 	"\x04Host\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x1c\n" +
@@ -4088,7 +4100,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_node_proto_goTypes = []any{
 	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
 	(*Status)(nil),              // 1: rollcall.v1.Status
@@ -4145,77 +4157,79 @@ var file_node_proto_goTypes = []any{
 	(*Renewal)(nil),             // 52: rollcall.v1.Renewal
 	(*RenewInFull)(nil),         // 53: rollcall.v1.RenewInFull
 	(*Superseded)(nil),          // 54: rollcall.v1.Superseded
-	(*Element)(nil),             // 55: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 56: rollcall.v1.WriteStamp
-	(*State)(nil),               // 57: rollcall.v1.State
-	(*User)(nil),                // 58: rollcall.v1.User
-	(*UserRun)(nil),             // 59: rollcall.v1.UserRun
-	(*Policy)(nil),              // 60: rollcall.v1.Policy
-	(*Ending)(nil),              // 61: rollcall.v1.Ending
+	nil,                         // 55: rollcall.v1.Adopt.ReportedEntry
+	(*Element)(nil),             // 56: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 57: rollcall.v1.WriteStamp
+	(*State)(nil),               // 58: rollcall.v1.State
+	(*User)(nil),                // 59: rollcall.v1.User
+	(*UserRun)(nil),             // 60: rollcall.v1.UserRun
+	(*Policy)(nil),              // 61: rollcall.v1.Policy
+	(*Ending)(nil),              // 62: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
-	55, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	56, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	56, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	57, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 3: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	57, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	58, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	58, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	59, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
 	1,  // 6: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	58, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	57, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	59, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	59, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	56, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	59, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	58, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	60, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	60, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	57, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 12: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	59, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	59, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	55, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	56, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	56, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	60, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	60, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	56, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	57, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	57, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 18: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	55, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	58, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	58, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	58, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	56, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	59, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	59, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	59, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
 	16, // 23: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	58, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	59, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
 	1,  // 25: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	59, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	60, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	56, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	60, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	61, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	57, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 29: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	60, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	58, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	61, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	59, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
 	24, // 32: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
 	23, // 33: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
 	24, // 34: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	55, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	57, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	56, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	58, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
 	34, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
 	14, // 38: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
-	61, // 39: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
-	1,  // 40: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	60, // 41: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
-	1,  // 42: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	58, // 43: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	59, // 44: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	59, // 45: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	56, // 46: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 47: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	58, // 48: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	58, // 49: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
-	3,  // 50: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	58, // 51: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
-	0,  // 52: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	52, // 53: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
-	58, // 54: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
-	58, // 55: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
-	58, // 56: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	62, // 39: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	55, // 40: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
+	1,  // 41: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	61, // 42: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	1,  // 43: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
+	59, // 44: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	60, // 45: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	60, // 46: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	57, // 47: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 48: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	59, // 49: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	59, // 50: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 51: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	59, // 52: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 53: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	52, // 54: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
+	59, // 55: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
+	59, // 56: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
+	59, // 57: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -4230,7 +4244,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   54,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

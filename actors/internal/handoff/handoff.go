@@ -144,7 +144,7 @@ func split(a *messages.Adopt) []*messages.Adopt {
 			a.Elements = elements
 			continue
 		}
-		parts = append(parts, &messages.Adopt{Elements: elements})
+		parts = append(parts, &messages.Adopt{Elements: elements, Reported: a.Reported})
 	}
 	registrations := a.Registrations
 	a.Registrations = nil

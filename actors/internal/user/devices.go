@@ -260,7 +260,7 @@ func (d *devices) restoreSessions(alive []presence.Element, now time.Time) (rest
 		d.record.GraceLease(s.Key, s.Expires)
 		is, _ := d.record.Get(s.Key)
 		faded := is.Said(idleAfter) != is.Stamp.Version.Millis()
-		lastWord := max(s.Said(idleAfter), s.Value.(presence.Session).LastActive)
+		lastWord := max(s.Said(idleAfter), reportedActivity(s.Value.(presence.Session)))
 		if is.Stamp == s.Stamp || !leaseEnded(is) && (!faded || is.Said(idleAfter) >= lastWord) {
 			continue
 		}
@@ -338,27 +338,18 @@ func (d *devices) ownerDied(now time.Time) bool {
 	return since >= 0 && since <= env.LeaseTime
 }
 
-// withGrace returns another owner's session with its lease extended, to give the gateway time to renew it here. The
-// stored expiry is outdated, because renewals are not stored.
-func (d *devices) withGrace(e presence.Element, now time.Time) presence.Element {
+// withGrace returns another owner's session with its expiry and its fade postponed, to give the gateway time to renew it
+// here. Both are outdated, because renewals and activity are not stored. shown is the other owner's state.
+func (d *devices) withGrace(e presence.Element, shown presence.State, now time.Time) presence.Element {
 	if was, known := d.record.Get(e.Key); known && was.Stamp == e.Stamp {
 		return was // the local copy of the same write has the current lease, even if that is shorter
 	}
+	var theirs presence.Record
+	theirs.Merge(e)
 	until := d.leaseGrace(now)
-	if s, ok := e.Value.(presence.Session); ok && s.Leased && e.Expires != 0 && e.Expires < until {
-		e.Expires = until
-	}
-	return e
-}
-
-// withLongerLease returns the old owner's session with the lease of the local copy of the same write, if that is longer.
-// A merge prefers the longer lease, and would otherwise discard the last activity, which only the old owner knows.
-func (d *devices) withLongerLease(e presence.Element) presence.Element {
-	was, _ := d.record.Get(e.Key)
-	if s, ok := e.Value.(presence.Session); ok && s.Leased && was.Stamp == e.Stamp {
-		e.Expires = max(e.Expires, was.Expires)
-	}
-	return e
+	theirs.GraceLeases(until)
+	theirs.GraceActivity(shown, now, until, d.record.policy().Rules.IdleAfter)
+	return theirs.Elements()[0]
 }
 
 // alive reports whether an endpoint has a session with a running lease.
@@ -378,8 +369,8 @@ func (d *devices) anyAlive(now time.Time) bool {
 	return false
 }
 
-// holdLeases extends the expired leases of devices that may still be there. Call it before deriving a state for
-// watchers: a lease can expire at any time, and its timer fires later.
+// holdLeases extends the expired leases of devices that may still be there. Call it before acting on whether a session
+// is live: a lease can expire at any time, and its timer fires later.
 func (d *devices) holdLeases(now time.Time) {
 	d.extendLeases(now)
 	d.awaitLogins(now)

@@ -31,7 +31,7 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 		if kind == presence.KindWatch {
 			continue // watch lists are not kept in memory
 		}
-		news := r.merge(u.devices.withGrace(e, now), now)
+		news := r.merge(u.devices.withGrace(e, c.State, now), now)
 		recheck = recheck || news && e.Key.Choice()
 	}
 	if restored := u.devices.restoreSessions(alive, now); len(restored) > 0 {
@@ -181,10 +181,12 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 		}
 	}
 	f := &pendingCommit{adopted: []*adoption{{ctx.Sender(), m.Registrations}}}
+	markAssumed(elements, m.Reported)
+	u.devices.holdLeases(now)
 	alive := u.devices.aliveSessions(elements, m.Hosts, now)
 	r.noteUse()
 	for _, e := range elements {
-		if r.merge(u.devices.withLongerLease(e), now) {
+		if !r.combineSession(e) && r.merge(e, now) {
 			f.elements = append(f.elements, e)
 		}
 	}

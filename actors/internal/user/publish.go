@@ -28,6 +28,7 @@ func (u *user) onRemotePublish(ctx actor.Context, wire *messages.Publish) {
 func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 	now := u.owner.Now()
 	w := waiter{sender: ctx.Sender(), span: u.owner.Tracer.Child(m.Trace, write.SpanCommit, now)}
+	u.devices.holdLeases(now)
 	if u.devices.outdatedUpkeep(m, now) {
 		u.unchanged(ctx, m, w)
 		return

@@ -180,6 +180,9 @@ func (u *user) handleList(ctx actor.Context) {
 	if u.lists == nil {
 		u.lists = &watchLists{record: &u.record, devices: &u.devices, mailbox: u.mailbox, disk: u.owner.Store, host: u.owner.HostSubscription}
 	}
+	if u.loading == nil {
+		u.devices.holdLeases(u.owner.Now()) // the answer to a hello says whether the device has a session
+	}
 	u.lists.handle(ctx)
 	if len(u.lists.changes) == 0 {
 		u.lists = nil
@@ -411,7 +414,7 @@ func (u *user) tryHandoff() {
 	}
 	a := &messages.Adopt{
 		Version: uint64(u.record.version), State: messages.FromState(u.record.state), Told: uint64(u.watchers.announced),
-		Registrations: u.watchers.registrations(), Endings: u.devices.endings.all(),
+		Registrations: u.watchers.registrations(), Endings: u.devices.endings.all(), Reported: u.record.assumedSessions(),
 	}
 	for _, e := range u.record.Elements() {
 		a.Elements = append(a.Elements, messages.FromElement(e))
