@@ -50,31 +50,45 @@ func TestLastActivitySurvivesAHandover(t *testing.T) {
 }
 
 // After its predecessor's death, an owner assumes recent activity. That remains an assumption when the user moves on,
-// so it does not undo the fade that a better informed owner has stored.
-func TestAssumedActivityWakesNobody(t *testing.T) {
+// so it does not undo the fade that a better informed owner has stored. A publish without an idle time is the exception:
+// it stores the assumed time as the device's own, which postpones the fade by at most a lease.
+func TestAssumedActivityAndAnotherOwnersFade(t *testing.T) {
 	testkit.Slow(t)
-	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes, u := n.Measuring(), n.OwnedBy([]string{"n1", "n2", "n3"}, []string{"n1", "n2"})
-		desk, watcher := nodes[2].Connect(u, "desk"), nodes[0].Connect(Bob, "desk")
-		desk.Session(presence.Desktop, presence.Available, presence.ActAvailable)
-		faded, idleAt := deskUsedAt(time.Now().Add(time.Second)), time.Now().Add(time.Second+presence.DefaultRules.IdleAfter)
-		watcher.Add(u)
-		Wait(time.Until(idleAt) - 10*time.Second)
-		n.KillNode("n3")
-		n.Members("n1", "n2")
-		Wait(3 * time.Second)
-		nodes[0].Connect(u, "desk")
-		Wait(time.Second)
-		n.Members("n1", "n2-")
-		Wait(10 * time.Second)
-		watcher.NeverSaw(presence.AvailableIdle)
-		faded.Stamp = stampAt(idleAt)
-		OwnerOf(nodes[0].System).Merged(persistence.Commit{User: u, Elements: []presence.Element{faded}})
-		Wait(time.Second)
-		if s, _ := watcher.Get(u); s.Availability != presence.AvailableIdle {
-			t.Errorf("%v after the other owner's fade", s.Availability)
-		}
-	})
+	for name, publishes := range map[string]bool{"only connects": false, "publishes without an idle time": true} {
+		t.Run(name, func(t *testing.T) {
+			InNetwork(t, func(t *testing.T, n *Network) {
+				nodes, u := n.Measuring(), n.OwnedBy([]string{"n1", "n2", "n3"}, []string{"n1", "n2"})
+				desk, watcher := nodes[2].Connect(u, "desk"), nodes[0].Connect(Bob, "desk")
+				desk.Session(presence.Desktop, presence.Available, presence.ActAvailable)
+				faded, idleAt := deskUsedAt(time.Now().Add(time.Second)), time.Now().Add(time.Second+presence.DefaultRules.IdleAfter)
+				watcher.Add(u)
+				Wait(time.Until(idleAt) - 10*time.Second)
+				n.KillNode("n3")
+				n.Members("n1", "n2")
+				Wait(3 * time.Second)
+				if publishes {
+					again := nodes[0].Device(u, "desk")
+					again.Attach(desk.Welcomed().Session, 0)
+					again.Session(presence.Desktop, presence.Available, presence.ActAvailable)
+				} else {
+					nodes[0].Connect(u, "desk")
+				}
+				Wait(time.Second)
+				n.Members("n1", "n2-")
+				Wait(10 * time.Second)
+				watcher.NeverSaw(presence.AvailableIdle)
+				faded.Stamp = stampAt(idleAt)
+				OwnerOf(nodes[0].System).Merged(persistence.Commit{User: u, Elements: []presence.Element{faded}})
+				Wait(time.Second)
+				if publishes {
+					Wait(time.Until(idleAt) + time.Minute)
+				}
+				if s, _ := watcher.Get(u); s.Availability != presence.AvailableIdle {
+					t.Errorf("%v, %v after the idle time", s.Availability, time.Since(idleAt))
+				}
+			})
+		})
+	}
 }
 
 // An owner returns from a hang, and learns of an old session for which its stand-in has stored no fade.

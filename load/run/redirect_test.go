@@ -280,3 +280,17 @@ func TestInputIsRepeatedUntilItIsConfirmed(t *testing.T) {
 		t.Errorf("%d reports of input, want 2", line.inputs)
 	}
 }
+
+func TestIdleTimeCountsFromTheLastUse(t *testing.T) {
+	t.Parallel()
+	for name, use := range map[string]func(*client){
+		"input":   (*client).input,
+		"publish": func(c *client) { c.publish(measure.Publish{Due: time.Now()}) },
+	} {
+		c, before := &New(configFor(t, newFake(t), nil)).clients[0], time.Now()
+		c.run.began = before.Add(-time.Hour)
+		if use(c); c.usedAt < c.run.moment(before) {
+			t.Errorf("%s leaves the device idle for %v", name, c.since(c.usedAt, before))
+		}
+	}
+}
