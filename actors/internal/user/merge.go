@@ -16,6 +16,20 @@ import (
 // replicatedCommit carries another node's commit, which replication has already stored on this node.
 type replicatedCommit struct{ commit persistence.Commit }
 
+// replicationTimeout is how long after its version another owner's commit may still be on its way to this node.
+const replicationTimeout = 5 * time.Second
+
+// expects reports whether a watcher's version v, which the record lacks, may be that of a commit that is on its way.
+// While two nodes serve a user, a change often reaches watchers before it reaches the third copy.
+func (r *record) expects(v presence.Version, now time.Time) bool {
+	return v <= r.clock.Last() && !isMask(v) && !r.withheld() && !r.gone && now.Before(r.expectedBy(v, now))
+}
+
+// expectedBy returns the local time by which the commit with version v should have arrived.
+func (r *record) expectedBy(v presence.Version, now time.Time) time.Time {
+	return now.Add(replicationTimeout - r.env.Latest(now).Sub(time.UnixMilli(v.Millis())))
+}
+
 // mergeCommit merges a commit that another owner of this user has made. If the merged state equals the state that the
 // other owner announced, this node adopts that owner's version. Otherwise it commits and announces the merged state
 // under a new version. The watchers' views are decided again if recheck is set, or if the commit has a new block.
@@ -32,7 +46,9 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 			continue // watch lists are not kept in memory
 		}
 		news := r.merge(u.devices.withGrace(e, c.State, now), now)
-		recheck = recheck || news && e.Key.Choice()
+		if news && e.Key.Choice() {
+			recheck, u.watchers.awaited = true, 0
+		}
 	}
 	if restored := u.devices.restoreSessions(alive, now); len(restored) > 0 {
 		u.commit(&pendingCommit{elements: restored})
@@ -41,6 +57,9 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 	if c.Version != 0 {
 		r.advance(c.Version, now)
 		announce = u.follow(c, now)
+	}
+	if c.Version >= u.watchers.awaited {
+		u.watchers.awaited = 0
 	}
 	if recheck {
 		u.watchers.recheck() // before the announcement, which a watcher may no longer see

@@ -58,6 +58,9 @@ func (w *watchers) mask(v presence.Version) presence.Version {
 	return v
 }
 
+// isMask reports whether v is the last version of its millisecond, which mask returns and a commit hardly ever has.
+func isMask(v presence.Version) bool { return (v + 1).Millis() != v.Millis() }
+
 // answeredVersion returns the version with which a publish is answered. Only the user's endpoints learn the version of a
 // hidden earlier change, because other senders may be applications.
 func (r *record) answeredVersion(w *waiter, changed bool) presence.Version {

@@ -206,6 +206,8 @@ func (u *user) announceDeferred(now time.Time) (until time.Time) {
 	case r.pending != nil: // this is called again after the commit
 	case r.version > w.deferred:
 		w.announce(cause{})
+	case w.awaited > r.version && r.expects(w.awaited, now):
+		return r.expectedBy(w.awaited, now)
 	default:
 		u.commit(&pendingCommit{announceAlways: true})
 	}
@@ -346,6 +348,7 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 	}
 	r.state, r.version = f.state, f.version
 	if len(f.choices) > 0 {
+		u.watchers.awaited = 0
 		u.watchers.recheckBlocks(!f.announced) // apply blocks before the answer is sent, and before any change in the same commit is announced
 	}
 	u.acknowledge(ctx, f, m.copies)

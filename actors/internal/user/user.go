@@ -191,7 +191,8 @@ func (u *user) handleList(ctx actor.Context) {
 }
 
 // onRegister adds a watcher and brings it up to date. If the watcher has a newer version than this
-// owner, the clock is advanced past it, so that no client sees a version go back.
+// owner, the clock is advanced past it, so that no client sees a version go back. If that version is recent, the owner
+// first waits for its commit, so that the state does not go back either.
 func (u *user) onRegister(m *messages.Register) {
 	w := &u.watchers
 	g, view, version := w.register(m)
@@ -204,6 +205,10 @@ func (u *user) onRegister(m *messages.Register) {
 	}
 	masks := w.masks(viewerID(m.Viewer), view)
 	switch {
+	case view == presence.Full && have > version && u.record.expects(have, now):
+		w.awaited = max(w.awaited, have)
+		have-- // the awaited version itself is high enough
+		fallthrough
 	case view == presence.Full && (have > version && !masks || u.awaitDevices(now) && !u.record.withheld()):
 		w.owe(have)
 		w.setOwed(g, true)

@@ -1,0 +1,137 @@
+package user_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/interest"
+	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
+	"rollcall/messages"
+	"rollcall/persistence"
+	"rollcall/presence"
+)
+
+// lateCommit is a node that has Alice as Away, while another owner's commit that makes her Busy is on its way.
+type lateCommit struct {
+	*World
+	t       *testing.T
+	gateway Stranger
+	commit  persistence.Commit
+}
+
+func withLateCommit(t *testing.T, unseen bool, f func(s *lateCommit)) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		s := &lateCommit{World: w, t: t}
+		p := presence.DefaultPolicy(Home)
+		p.Rules.Unseen, p.Version = unseen, 1
+		w.PutPolicy(p)
+		w.Join(&s.gateway)
+		w.MustPublish(Alice, w.Away())
+		Wait(15 * time.Second)
+		version := w.MustPublish(Carol, w.Busy()).Version // yields the other owner's commit
+		Wait(0)
+		s.commit = persistence.Commit{User: Alice, Elements: m.Stored(Carol).Elements(), State: m.State(Carol), Version: version}
+		f(s)
+	})
+}
+
+// register adds a watcher of Alice that has the given version.
+func (s *lateCommit) register(viewer presence.UserID, endpoint uint32, have presence.Version) {
+	gateway, _ := NodeOf(s.System).Table().Member("n2")
+	testkit.Must(s.t, NodeOf(s.System).Tell(UserAddress(Alice), &messages.Register{
+		Viewer: messages.FromUser(viewer), Gateway: gateway.Name(), Endpoint: endpoint, Have: uint64(have),
+	}))
+}
+
+// sentAfter waits, and checks all states that the watcher has been sent.
+func (s *lateCommit) sentAfter(d time.Duration, want ...presence.Availability) {
+	s.t.Helper()
+	Wait(d)
+	s.gateway.Mu.Lock()
+	defer s.gateway.Mu.Unlock()
+	if !slices.Equal(s.gateway.Shown, want) {
+		s.t.Errorf("the watcher was sent %v, want %v", s.gateway.Shown, want)
+	}
+}
+
+func TestWatcherAheadOfTheOwnerIsSentNoOlderState(t *testing.T) {
+	for _, unseen := range []bool{false, true} {
+		withLateCommit(t, unseen, func(s *lateCommit) {
+			s.register(Bob, 1, s.commit.Version)
+			s.sentAfter(4 * time.Second)
+			OwnerOf(s.System).Merged(s.commit)
+			s.sentAfter(10*time.Second, presence.Busy)
+			if got := s.MustRead(Alice, Alice).Version; got != s.commit.Version {
+				s.t.Errorf("the version is %v, want the other owner's %v", got, s.commit.Version)
+			}
+		})
+	}
+}
+
+func TestWatcherIsCorrectedIfItsCommitNeverArrives(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		Wait(3 * time.Second)
+		s.register(Bob, 1, s.commit.Version)
+		s.sentAfter(1500 * time.Millisecond)
+		s.sentAfter(time.Second, presence.Away)
+	})
+}
+
+func TestWatcherIsCorrectedIfItsCommitLosesTheMerge(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		s.register(Bob, 1, s.commit.Version)
+		s.sentAfter(time.Second)
+		s.commit.Elements = nil
+		OwnerOf(s.System).Merged(s.commit)
+		s.sentAfter(time.Second, presence.Away)
+	})
+}
+
+func TestMaskedVersionIsNotAwaited(t *testing.T) {
+	withLateCommit(t, true, func(s *lateCommit) {
+		s.register(Bob, 1, s.MustRead(Bob, Alice).Version)
+		s.sentAfter(time.Second, presence.Away)
+	})
+}
+
+func TestBlockReachesAnObserverThatIsAhead(t *testing.T) {
+	for _, merged := range []bool{false, true} {
+		withLateCommit(t, false, func(s *lateCommit) {
+			s.register(interest.ObserverID, interest.Observer, s.commit.Version)
+			testkit.Must(s.t, NodeOf(s.System).Tell(UserAddress(Alice), &messages.Recheck{Tenant: Home[:]}))
+			s.sentAfter(time.Second)
+			if merged {
+				block := presence.Element{Key: presence.BlockKey(Bob), Value: presence.Block{}, Stamp: presence.Stamp{Version: s.commit.Version}}
+				OwnerOf(s.System).Merged(persistence.Commit{User: Alice, Elements: []presence.Element{block}})
+			} else {
+				s.MustPublish(Alice, Block(Bob, true))
+			}
+			s.sentAfter(time.Second, presence.Away)
+		})
+	}
+}
+
+func TestNoCommitIsAwaitedForAUserWhoMustNotBeShown(t *testing.T) {
+	hidesAs := func(s *lateCommit, want presence.Availability) {
+		testkit.Must(s.t, NodeOf(s.System).Tell(UserAddress(Alice), &messages.Recheck{Tenant: Home[:]}))
+		Wait(time.Second)
+		s.register(Bob, 1, new(presence.Clock).Next(time.Now()))
+		s.sentAfter(time.Second, want)
+	}
+	withLateCommit(t, false, func(s *lateCommit) {
+		p := *s.RulesOf(Home)
+		p.Rules.OptIn = true
+		s.PutPolicy(p)
+		hidesAs(s, presence.PresenceUnknown)
+	})
+	withLateCommit(t, false, func(s *lateCommit) {
+		leaver := directory.Person{User: Alice, Inactive: true, Source: directory.CSV}
+		people, err := directory.New(Home, true).Apply(directory.Change{People: []directory.Person{leaver}})
+		testkit.Must(s.t, err)
+		s.UseDirectory(func(presence.TenantID) *directory.Snapshot { return people })
+		hidesAs(s, presence.Offline)
+	})
+}
