@@ -30,8 +30,8 @@ type watchers struct {
 	// deferred is 0 unless watchers are owed an announcement. It must have a higher version than this one, and waits for
 	// the end of this owner's grace period. Only sending it ends the debt, because a commit may fail.
 	deferred presence.Version
-	// awaited is a watcher's version whose commit this owner expects from another node. A new block ends the wait,
-	// because observers get it only with the deferred announcement.
+	// awaited is a watcher's version whose commit this owner expects from another node. Any new choice ends the wait,
+	// because it may be a block, which observers get only with the deferred announcement.
 	awaited presence.Version
 	// blocksUnknown is set while other replicas may have blocks that this node lacks. Meanwhile only the user's own
 	// endpoints get new states.

@@ -90,6 +90,32 @@ func TestWatcherIsCorrectedIfItsCommitLosesTheMerge(t *testing.T) {
 	})
 }
 
+func TestCommitIsAwaitedByTheClockThatIsFurthestAhead(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		const skew = 3 * time.Second
+		EnvOf(s.System).Latest = func(now time.Time) time.Time { return now.Add(skew) }
+		s.register(Bob, 1, new(presence.Clock).Next(time.Now().Add(skew)))
+		s.sentAfter(4500 * time.Millisecond)
+		s.sentAfter(time.Second, presence.Away)
+	})
+}
+
+func TestVersionFromTheFarFutureIsNotAwaited(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		s.register(Bob, 1, new(presence.Clock).Next(time.Now().Add(2*presence.MaxAhead)))
+		s.sentAfter(time.Second, presence.Away)
+	})
+}
+
+func TestNoCommitIsAwaitedForABlockedWatcher(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		s.MustPublish(Alice, Block(Bob, true))
+		Wait(time.Second)
+		s.register(Bob, 1, new(presence.Clock).Next(time.Now()))
+		s.sentAfter(time.Second, presence.Offline)
+	})
+}
+
 func TestMaskedVersionIsNotAwaited(t *testing.T) {
 	withLateCommit(t, true, func(s *lateCommit) {
 		s.register(Bob, 1, s.MustRead(Bob, Alice).Version)
