@@ -67,7 +67,9 @@ class Wire {
   }
 }
 
-const hour = (n) => new Date(Date.now() + n * 3_600_000).toISOString();
+// The clock is read once, so that the focus entry has no length and the node lists it in `refused`.
+const now = Date.now();
+const hour = (n) => new Date(now + n * 3_600_000).toISOString();
 const sources = [
   { source: 'client', availability: 'Available', idleMs: 0 },
   { source: 'calendar', entries: [{ kind: 'outOfOffice', start: hour(-1), end: hour(1), message: 'on the lake' }, { kind: 'focus', start: hour(2), end: hour(2) }] },
