@@ -77,9 +77,7 @@ func TestAcknowledgedCommitsSurvivePowerCut(t *testing.T) {
 	for round := range roundsOf(t, 2) {
 		after := filepath.Join(base, "after.img")
 		crashRound(t, filepath.Join(disk, "data"), crash{round: round, acked: acked, stop: func(child *os.Process) error {
-			if err := child.Signal(syscall.SIGSTOP); err != nil {
-				return err
-			}
+			testkit.Pause(t, child)
 			copyFile(t, image, after)
 			return child.Kill()
 		}})

@@ -271,9 +271,7 @@ func TestPausedProcessRejoinsAfterBeingDeclaredDead(t *testing.T) {
 	t.Parallel()
 	all := startProcesses(t, 3)
 	stopped := all[1].cmd.Process
-	if err := stopped.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Pause(t, stopped)
 	names(t, []*process{all[0], all[2]}, []string{"n00", "n02"})
 	if err := stopped.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)

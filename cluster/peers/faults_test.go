@@ -42,7 +42,7 @@ func TestStoppedPeerCostsBoundedMemory(t *testing.T) {
 	a.do("send b 1000 100 wait")
 	a.eventually("a quiet link", acknowledged)
 	before := a.heap()
-	b.signal(syscall.SIGSTOP)
+	testkit.Pause(t, b.cmd.Process)
 	const tries = 50_000 // sent in much less time than giveUpAfter
 	failed, err := strconv.Atoi(a.do("send b %d 1000 drop", tries))
 	if err != nil {

@@ -72,6 +72,7 @@ func startProcess(t testing.TB, s childSettings) *process {
 	}
 	p.cmd.Env = append(os.Environ(), childVariable+"="+string(b))
 	p.cmd.Stderr = p.log
+	testkit.KillWithParent(p.cmd)
 	if p.in, err = p.cmd.StdinPipe(); err != nil {
 		t.Fatal(err)
 	}

@@ -247,7 +247,7 @@ func TestDeadAndStoppedProcessesAreSuspected(t *testing.T) {
 	suspected := func(id string, is bool) func(childReport) bool {
 		return func(r childReport) bool { return r.Suspected[id] == is }
 	}
-	b.signal(syscall.SIGSTOP)
+	testkit.Pause(t, b.cmd.Process)
 	at := time.Now()
 	a.do("send b 1 100 drop")
 	a.eventually("the stopped one is suspected", suspected("b", true))

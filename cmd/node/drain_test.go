@@ -173,14 +173,8 @@ func TestSecondSignalEndsADrainAtOnce(t *testing.T) {
 	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=30s")
 	b := joined(t, dir, "b", "--join="+a.Gossip, "--drain-timeout=30s")
 	settled(t, a, b)
-	for _, p := range []struct {
-		m  *member
-		by syscall.Signal
-	}{{b, syscall.SIGSTOP}, {a, syscall.SIGTERM}} { // b counts as alive for a few seconds but accepts no shards
-		if err := p.m.Signal(p.by); err != nil {
-			t.Fatal(err)
-		}
-	}
+	b.Pause(t) // b counts as alive for a few seconds but accepts no shards
+	testkit.Must(t, a.Signal(syscall.SIGTERM))
 	testkit.Eventually(t, "the drain has begun", func() bool {
 		_, body := request(t, http.MethodGet, a.URL+"/readyz", "", "")
 		return strings.Contains(body, `"draining"`)
@@ -202,9 +196,7 @@ func TestDrainFailsOnTimeout(t *testing.T) {
 	a := joined(t, dir, "a", "--gossip-listen=127.0.0.1:0", "--drain-timeout=100ms")
 	b := joined(t, dir, "b", "--join="+a.Gossip)
 	settled(t, a, b)
-	if err := b.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	b.Pause(t)
 	// Drain at once, without the command's question about health: in a second b is declared dead, and a would have no peer
 	// to wait for.
 	wantParts(t, wantStatus(t, http.StatusOK, a.Admin+"/admin/v1/drain?wait", "", " "), "the drain has run out of time: ")
