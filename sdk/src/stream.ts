@@ -219,7 +219,8 @@ export class Stream {
     socket.onopen = () => mine(() => this.#hello(token));
     socket.onmessage = ({ data }) => mine(() => this.#receive(String(data)));
     socket.onclose = ({ code, reason }) => mine(() => this.#closed(code, reason));
-    socket.onerror = () => {}; // the close event that follows handles the error
+    // A close event should follow and cancel this timer, but Node 20 and 22 send none if the connection never opened.
+    socket.onerror = () => mine(() => this.#timers.after('answer', 0, () => this.#closed(1006, '')));
     this.#expect();
   }
 

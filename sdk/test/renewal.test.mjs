@@ -135,6 +135,21 @@ test('a WebSocket constructor that throws is a failed attempt', async () => {
   assert.equal(client.state.status, 'connected');
 });
 
+test("a socket's error is one failed attempt, whether or not a close event follows", async () => {
+  for (const code of [undefined, 1011]) {
+    const { client, script } = await scripted();
+    const failures = [];
+    client.on('state', ({ status, error }) => status === 'waiting' && failures.push(error.closeCode));
+    const { socket } = script;
+    socket.onerror();
+    if (code) socket.end(code);
+    await pass(1000);
+    socket.onerror(); // must not end the next connection
+    await pass(1000);
+    assert.deepEqual([failures, client.state.status], [[code ?? 1006], 'connected']);
+  }
+});
+
 test('sleep and wake survive a reconnect', async () => {
   const { client, script } = await scripted({ present: true });
   const after = async (resumed, meanwhile) => {

@@ -1,12 +1,25 @@
-// The client outside a plain page: under React Native's globals, and inside Vue's proxies.
+// The client outside a plain page: with Node's WebSocket, under React Native's globals, and inside Vue's proxies.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
+import { freePorts } from '../../test/e2e/ports.mjs';
 import { Directory } from '../dist/directory.js';
 import { watchGroup } from '../dist/groups.js';
+import { connect } from '../dist/index.js';
 import { Schedule } from '../dist/schedule.js';
-import { Script, scripted, settle } from './script.mjs';
+import { until } from './node.mjs';
+import { Script, scripted, settle, tokenFor } from './script.mjs';
+
+test("with Node's WebSocket a refused connection fails without a timeout, and the warning names the cause", async (t) => {
+  const { mock: warn } = t.mock.method(console, 'warn', () => {});
+  const [port] = await freePorts(1);
+  const client = connect({ server: `http://127.0.0.1:${port}`, token: () => tokenFor(3600) });
+  t.after(() => client.close());
+  await until(() => warn.callCount());
+  assert.equal(client.state.error.closeCode, 1006);
+  assert.match(warn.calls[0].arguments[0], /cannot be reached/);
+});
 
 test('under the globals of React Native it connects as a phone, reads, and knows its user', async (t) => {
   const script = new Script();
