@@ -1,6 +1,7 @@
 // Sends HTTP requests to the nodes of a cluster, and leaves a node that is dead or hangs.
 
 import type { Clock } from './clock.js';
+import { networkCause } from './diagnosis.js';
 import { PresenceError } from './errors.js';
 import type { Failure } from './protocol.js';
 import type { Servers } from './servers.js';
@@ -101,7 +102,7 @@ async function fetchInTime(url: string, { signal, write, stream, ...init }: Call
     if (!stream || !response.ok) await response.clone?.().blob(); // a stub in a test may lack it
     return response;
   } catch (err) {
-    let cause = `${(err as Error).message}: check server, and the node's --origin`;
+    let cause = `${(err as Error).message}${networkCause(err)}: check server, and the node's --origin`;
     if (control.signal.aborted) cause = signal?.aborted ? 'the request was aborted' : 'the node does not answer';
     throw new PresenceError({ code: 'no_answer', message: `${url}: ${cause}` });
   } finally {

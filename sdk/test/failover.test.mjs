@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { afterEach, beforeEach, mock, test } from 'node:test';
 import { Api } from '../dist/index.js';
 import { ids } from './node.mjs';
-import { item, pass, scripted, tokenFor } from './script.mjs';
+import { item, pass, Script, scripted, tokenFor } from './script.mjs';
 
 const server = ['https://one.test', 'https://two.test'];
 const token = () => tokenFor(3600);
@@ -92,6 +92,18 @@ test("a client's requests follow its connection", async () => {
   await pass(1000);
   await client.api.settings();
   assert.deepEqual(asked, ['two']);
+});
+
+test('the diagnosis of a failed connection gives up on a hung node', async () => {
+  const { mock: warn } = mock.method(console, 'warn', () => {});
+  nodes.one = (init) => (init.signal.aborted ? dead() : hung(init));
+  const { client } = await scripted({}, Object.assign(new Script(), { up: false }));
+  client.close();
+  await elapse(9);
+  assert.equal(warn.callCount(), 0);
+  await elapse(1);
+  assert.equal(warn.callCount(), 1);
+  assert.match(warn.calls[0].arguments[0], /one.test cannot be reached/);
 });
 
 const line = (n) => `${JSON.stringify({ token: `t${n}`, item: item(ids.bob, n) })}\n`;

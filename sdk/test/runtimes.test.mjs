@@ -18,7 +18,8 @@ test("with Node's WebSocket a refused connection fails without a timeout, and th
   t.after(() => client.close());
   await until(() => warn.callCount());
   assert.equal(client.state.error.closeCode, 1006);
-  assert.match(warn.calls[0].arguments[0], /cannot be reached/);
+  assert.match(warn.calls[0].arguments[0], /cannot be reached \(connect ECONNREFUSED/);
+  await assert.rejects(client.api.settings(), /ECONNREFUSED/);
 });
 
 test('under the globals of React Native it connects as a phone, reads, and knows its user', async (t) => {
