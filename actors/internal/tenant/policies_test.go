@@ -59,7 +59,10 @@ func TestJoiningNodeLearnsManyLargePolicies(t *testing.T) {
 
 // After the clock is set back, a new policy's version is below the watchers' versions. They still get the change.
 func TestPolicyFollowsAfterTheClockWasSetBack(t *testing.T) {
-	w := Start(t)
+	Virtually(t, policyFollowsAfterTheClockWasSetBack) // as on a node, the clock of the timers does not go back
+}
+
+func policyFollowsAfterTheClockWasSetBack(t *testing.T, w *World, _ *MemoryStore) {
 	w.Clock.Mu.Lock()
 	w.Clock.Moved = time.Hour
 	w.Clock.Mu.Unlock()
