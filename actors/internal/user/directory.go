@@ -26,7 +26,7 @@ type movedOn struct {
 // readDirectory notes what the directory says about the user. The next call of settle acts on it.
 func (u *user) readDirectory() {
 	r := &u.record
-	r.gone, u.renames.due = r.env.Directory(r.id.Tenant).Gone(r.id), true
+	r.gone, r.renames.due = r.env.Directory(r.id.Tenant).Gone(r.id), true
 }
 
 // followRenames makes blocks and favourites follow the people whom a source has given a new id. If this user is such a
@@ -36,10 +36,10 @@ func (u *user) readDirectory() {
 // move back to the former id replaces the tombstones.
 func (u *user) followRenames(now time.Time) {
 	r := &u.record
-	if !u.renames.due || u.renames.moving || u.watchers.blocksUnknown {
+	if !r.renames.due || r.renames.moving || u.watchers.blocksUnknown {
 		return
 	}
-	u.renames.due = false
+	r.renames.due = false
 	if r.gone {
 		people := r.env.Directory(r.id.Tenant)
 		if to, retired := people.Successor(r.id); retired {
@@ -120,7 +120,7 @@ func (u *user) sendToSuccessor(to presence.UserID, now time.Time) {
 		u.commitDerived(leaving, now)
 		return
 	}
-	u.renames.moving = true
+	u.record.renames.moving = true
 	u.owner.Node.Ask(cluster.User(to), m, env.RequestTimeout, func(answer any, err error) {
 		if a, ok := answer.(*messages.Adopted); ok {
 			err = a.Error.Err()
@@ -133,8 +133,8 @@ func (u *user) sendToSuccessor(to presence.UserID, now time.Time) {
 
 func (u *user) onMovedOn(m movedOn) {
 	now := u.owner.Now()
-	if u.renames.moving = false; m.err != nil {
-		u.renames.due = true
+	if u.record.renames.moving = false; m.err != nil {
+		u.record.renames.due = true
 		u.retry(now)
 		return
 	}

@@ -22,7 +22,8 @@ const replicationTimeout = 5 * time.Second
 // expects reports whether a watcher's version v, which the record lacks, may be that of a commit that is on its way.
 // While two nodes serve a user, a change often reaches watchers before it reaches the third copy.
 func (r *record) expects(v presence.Version, now time.Time) bool {
-	return v <= r.clock.Last() && !isMask(v) && !r.withheld() && !r.gone && now.Before(r.expectedBy(v, now))
+	future := v.Millis() > now.Add(presence.MaxAhead).UnixMilli() // its age is unknown, and the wait would have no bound
+	return !future && !isMask(v) && !r.withheld() && !r.gone && now.Before(r.expectedBy(v, now))
 }
 
 // expectedBy returns the local time by which the commit with version v should have arrived.
@@ -96,7 +97,7 @@ func (u *user) follow(c persistence.Commit, now time.Time) (announce bool) {
 		// adopted. The caller goes on to commit and announce any change of the local state.
 		return false
 	}
-	r.state, r.version = c.State, c.Version
+	r.setState(c.State, c.Version)
 	return true
 }
 
@@ -239,7 +240,7 @@ func (u *user) adoptState(m *messages.Adopt, now time.Time) (announce bool) {
 	u.watchers.announced = max(u.watchers.announced, presence.Version(m.Told))
 	if r.pending == nil && len(u.watchers.gateways) == 0 {
 		if v > r.version {
-			r.state, r.version = messages.ToState(m.State), v
+			r.setState(messages.ToState(m.State), v)
 		}
 		return false
 	}

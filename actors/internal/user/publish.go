@@ -47,7 +47,7 @@ func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 	if len(f.elements) > 0 {
 		f.elements = append(f.elements, u.record.endSurplus(now)...)
 		f.waiters, f.choices = []waiter{w}, choicesOf(f.elements)
-		u.renames.due = u.renames.due || len(f.choices) > 0
+		u.record.renames.due = u.record.renames.due || len(f.choices) > 0
 		f.cause = cause{received: m.Received, trace: cmp.Or(w.span.ID(), m.Trace)}
 		u.commit(f)
 	} else {

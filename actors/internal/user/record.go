@@ -36,7 +36,10 @@ type record struct {
 	state           presence.State // the last committed state
 	version         presence.Version
 	clock           presence.Clock
-	gone            bool // the directory has the user as deactivated or retired, so no source is shown
+	sentAs          presence.Version // the highest version above its own under which a state was sent, such as a policy's
+	outranked       bool             // an earlier state was sent under at least this version, so a watcher may ignore this state
+	gone            bool             // the directory has the user as deactivated or retired, so no source is shown
+	renames         renames
 	// maybeLost is set if the record may be on too few disks. Even a publish that changes nothing must then store the
 	// record again. The flag is set after a commit that was not confirmed. If changes must be stored on several nodes,
 	// it is also set after every read or merge.
@@ -66,7 +69,7 @@ func (r *record) aggregateAfter(now time.Time, last presence.State) (presence.St
 // first reader after loading could see, for example, a call that has already ended.
 func (r *record) catchUp() {
 	if f := r.pending; f != nil && f.byTime {
-		r.state, r.version = f.state, f.version
+		r.setState(f.state, f.version)
 	}
 }
 
@@ -137,6 +140,7 @@ func (u *user) settle(now time.Time) {
 	if r.pending == nil && state.Visible(r.state) && (r.version != 0 || len(r.Elements()) > 0) {
 		u.commit(&pendingCommit{byTime: true})
 	}
+	u.raiseVersion(now)
 	if until := u.announceDeferred(now); !until.IsZero() && (next.IsZero() || until.Before(next)) {
 		next = until
 	}
@@ -192,6 +196,25 @@ func (u *user) endActivity(now time.Time) {
 	r := &u.record
 	if faded := r.EndActivity(u.owner.Seed, now, r.policy().Rules.IdleAfter); len(faded) > 0 {
 		u.commit(&pendingCommit{elements: faded, byTime: true})
+	}
+}
+
+// setState replaces the committed state.
+func (r *record) setState(s presence.State, v presence.Version) {
+	r.outranked = v <= r.sentAs && (r.outranked || v > r.version && s.Visible(r.state))
+	r.state, r.version = s, v
+}
+
+// raiseVersion commits an outranked state again, under a version that every watcher accepts. A state is outranked if,
+// for example, a policy was set and a watch began while its commit was in progress.
+func (u *user) raiseVersion(now time.Time) {
+	r := &u.record
+	if !r.outranked || r.pending != nil {
+		return
+	}
+	if r.sentAs <= r.clock.Last() || r.clock.Accept(r.sentAs, now) == nil {
+		r.outranked = false // if the commit fails, its announcement stays owed
+		u.commit(&pendingCommit{announceAlways: true})
 	}
 }
 
@@ -346,7 +369,7 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 		u.undo(ctx, f, m.err)
 		return
 	}
-	r.state, r.version = f.state, f.version
+	r.setState(f.state, f.version)
 	if len(f.choices) > 0 {
 		u.watchers.awaited = 0
 		u.watchers.recheckBlocks(!f.announced) // apply blocks before the answer is sent, and before any change in the same commit is announced

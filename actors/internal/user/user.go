@@ -37,7 +37,6 @@ type user struct {
 	record   record
 	devices  devices
 	watchers watchers
-	renames  renames
 	lists    *watchLists // nil while no list request is in progress
 
 	behavior actor.Behavior // whileLoading or whenLoaded
@@ -259,7 +258,7 @@ func (u *user) whileLoading(ctx actor.Context) {
 		// MaxWaiting.
 		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
 	case movedOn:
-		u.renames.moving = false // followRenames begins anew after the read
+		u.record.renames.moving = false // followRenames begins anew after the read
 	case cluster.Idle, *messages.Recheck: // discarded, because every read ends with a check for changes and of the views
 	case tick:
 		if u.loading.failed {
@@ -313,7 +312,8 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 func (u *user) become(l persistence.Loaded, now time.Time) {
 	r := &u.record
 	before := r.version
-	r.Record, r.state, r.version = l.Record, l.State, l.Version
+	r.Record = l.Record
+	r.setState(l.State, l.Version)
 	if r.version == 0 { // nothing was ever stored
 		r.state = r.unpublished()
 	}
@@ -400,7 +400,7 @@ func awaitsRefresh(msg any) bool {
 func (u *user) onIdle() {
 	u.endLeases(u.owner.Now())
 	_, next := u.record.aggregate(u.owner.Now())
-	if len(u.watchers.gateways) > 0 || !next.IsZero() || u.record.pending != nil || u.lists != nil || u.handoff != nil || u.renames != (renames{}) {
+	if len(u.watchers.gateways) > 0 || !next.IsZero() || u.record.pending != nil || u.lists != nil || u.handoff != nil || u.record.renames != (renames{}) {
 		return
 	}
 	if u.mailbox.CloseIfEmpty() {

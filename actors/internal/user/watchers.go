@@ -133,9 +133,13 @@ func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view pres
 		w.alter(g, g.endpoints+shard.SplitMix(uint64(m.Endpoint)), g.sent)
 	}
 	view = w.decide(viewer)
+	changed := known && view != g.watchers[i].view && !w.blocksUnknown
 	g.watchers[i] = watcher{endpoint: m.Endpoint, view: view, own: viewer == r.id}
 	have, version := presence.Version(m.Have), w.shownVersion(viewer, view)
 	w.alter(g, g.endpoints, max(g.sent, have, presence.Version(m.Newest)))
+	if changed { // the registration has overtaken the news of a policy, so recheck will send nothing
+		version = w.newViewVersion(version, g.sent)
+	}
 	masks := w.masks(viewer, view)
 	if masks {
 		w.masked = max(w.masked, g.sent)
@@ -377,16 +381,21 @@ func (w *watchers) recheckBlocks(unchanged bool) {
 			if one.view = view; unnoticed {
 				continue
 			}
-			version := w.shownVersion(viewer, view)
-			if version <= max(sent, w.announced) { // the watcher would ignore a version this old, so create a newer one
-				w.record.clock.Observe(sent)
-				version = w.record.clock.Next(w.record.env.Now())
-				w.announced = version
-			}
-			w.send(g, one.endpoint, version, w.seen(view))
+			w.send(g, one.endpoint, w.newViewVersion(w.shownVersion(viewer, view), sent), w.seen(view))
 		}
 		w.reportBlocks(g)
 	}
+}
+
+// newViewVersion returns the version for a watcher whose view has changed, and whose gateway has versions up to sent.
+// That is shown, unless the watcher might ignore a version this old.
+func (w *watchers) newViewVersion(shown, sent presence.Version) presence.Version {
+	if shown > max(sent, w.announced) {
+		return shown
+	}
+	w.record.clock.Observe(sent)
+	w.announced = w.record.clock.Next(w.record.env.Now())
+	return w.announced
 }
 
 func (w *watchers) read(m *messages.Read) *messages.Presence {
@@ -416,6 +425,11 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 // send delivers a state to a single endpoint.
 func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
 	w.alter(g, g.endpoints, max(g.sent, v))
+	if r := w.record; v > max(r.version, r.sentAs, w.masked) { // fanOut exceeds a mask by itself
+		if i, found := g.find(endpoint); found && g.watchers[i].view == presence.Full {
+			r.sentAs = v
+		}
+	}
 	if w.hiding {
 		i, found := g.find(endpoint)
 		s.Hiding = found && g.watchers[i].own

@@ -161,3 +161,17 @@ func TestNoCommitIsAwaitedForAUserWhoMustNotBeShown(t *testing.T) {
 		hidesAs(s, presence.Offline)
 	})
 }
+
+func TestNoCommitIsAwaitedAfterTheClockWasSetBack(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		publishAnHourAhead(s.World)
+		d := s.Connect(Dave, "desk")
+		d.Add(Alice)
+		Wait(time.Second)
+		hideHome(s.t, s.World)
+		Wait(time.Second)
+		_, unstored := d.Get(Alice)
+		s.register(Bob, 1, unstored)
+		s.sentAfter(time.Second, presence.Busy)
+	})
+}
