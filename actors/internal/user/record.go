@@ -36,8 +36,8 @@ type record struct {
 	state           presence.State // the last committed state
 	version         presence.Version
 	clock           presence.Clock
-	sentAs          presence.Version // the highest version above its own under which a state was sent, such as a policy's
-	outranked       bool             // an earlier state was sent under at least this version, so a watcher may ignore this state
+	sentAs          presence.Version // the highest version under which a state was sent; see noteSent
+	outranked       bool             // another state was sent under at least this version, so a watcher may ignore this state
 	gone            bool             // the directory has the user as deactivated or retired, so no source is shown
 	renames         renames
 	// maybeLost is set if the record may be on too few disks. Even a publish that changes nothing must then store the
@@ -199,25 +199,6 @@ func (u *user) endActivity(now time.Time) {
 	}
 }
 
-// setState replaces the committed state.
-func (r *record) setState(s presence.State, v presence.Version) {
-	r.outranked = v <= r.sentAs && (r.outranked || v > r.version && s.Visible(r.state))
-	r.state, r.version = s, v
-}
-
-// raiseVersion commits an outranked state again, under a version that every watcher accepts. A state is outranked if,
-// for example, a policy was set and a watch began while its commit was in progress.
-func (u *user) raiseVersion(now time.Time) {
-	r := &u.record
-	if !r.outranked || r.pending != nil {
-		return
-	}
-	if r.sentAs <= r.clock.Last() || r.clock.Accept(r.sentAs, now) == nil {
-		r.outranked = false // if the commit fails, its announcement stays owed
-		u.commit(&pendingCommit{announceAlways: true})
-	}
-}
-
 // announceDeferred sends the announcement that watchers are owed, or commits a version that is high enough for it. It
 // returns the time until which that must wait, or the zero time.
 func (u *user) announceDeferred(now time.Time) (until time.Time) {
@@ -249,6 +230,7 @@ type pendingCommit struct {
 	version        presence.Version
 	announced      bool
 	announceAlways bool  // announce the state even if it has not visibly changed
+	raises         bool  // the commit repeats an outranked state
 	erases         bool  // the commit is an erasure, so the state loses its last-seen time
 	clearsErased   bool  // the commit only clears what an erasure has removed, so it needs no history entry
 	wholeRecord    bool  // elements contains the entire record
@@ -407,6 +389,7 @@ func (u *user) undo(ctx actor.Context, f *pendingCommit, err error) {
 	r := &u.record
 	u.owner.Metrics.StoreErrors.Inc()
 	r.maybeLost = r.maybeLost || f.wholeRecord || errors.Is(err, messages.ErrUnconfirmed)
+	r.outranked = r.outranked || f.raises
 	if f.announceAlways || r.queued != nil && r.queued.announceAlways {
 		u.watchers.owe(max(f.version, 1) - 1)
 	}

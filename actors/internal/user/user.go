@@ -399,6 +399,7 @@ func awaitsRefresh(msg any) bool {
 // onIdle stops the actor if it has no watchers, no work in progress and no time-driven change ahead.
 func (u *user) onIdle() {
 	u.endLeases(u.owner.Now())
+	u.raiseVersion(u.owner.Now())
 	_, next := u.record.aggregate(u.owner.Now())
 	if len(u.watchers.gateways) > 0 || !next.IsZero() || u.record.pending != nil || u.lists != nil || u.handoff != nil || u.record.renames != (renames{}) {
 		return

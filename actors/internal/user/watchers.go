@@ -137,7 +137,7 @@ func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view pres
 	g.watchers[i] = watcher{endpoint: m.Endpoint, view: view, own: viewer == r.id}
 	have, version := presence.Version(m.Have), w.shownVersion(viewer, view)
 	w.alter(g, g.endpoints, max(g.sent, have, presence.Version(m.Newest)))
-	if changed { // the registration has overtaken the news of a policy, so recheck will send nothing
+	if changed && have <= version { // the registration has overtaken the news of a policy, so recheck will send nothing
 		version = w.newViewVersion(version, g.sent)
 	}
 	masks := w.masks(viewer, view)
@@ -365,7 +365,7 @@ func (w *watchers) recheck() { w.recheckBlocks(false) }
 // recheckBlocks is like recheck. If the state is unchanged, it sends nothing to a watcher who would see no difference,
 // because the message alone would reveal a block.
 func (w *watchers) recheckBlocks(unchanged bool) {
-	unchanged = unchanged && w.deferred == 0 && (w.pace == nil || !w.pace.waiting)
+	unchanged = unchanged && !w.record.withheldEarly() && w.deferred == 0 && (w.pace == nil || !w.pace.waiting)
 	w.blocks = nil
 	if w.blocksUnknown {
 		return // no decision is possible until all blocks are known
@@ -425,9 +425,9 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 // send delivers a state to a single endpoint.
 func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
 	w.alter(g, g.endpoints, max(g.sent, v))
-	if r := w.record; v > max(r.version, r.sentAs, w.masked) { // fanOut exceeds a mask by itself
+	if r := w.record; v > r.sentAs || r.withheldEarly() {
 		if i, found := g.find(endpoint); found && g.watchers[i].view == presence.Full {
-			r.sentAs = v
+			r.noteSent(v)
 		}
 	}
 	if w.hiding {
@@ -453,8 +453,9 @@ func (w *watchers) fanOut(c cause, held time.Duration) {
 		w.masked++
 		version = w.masked
 	}
+	w.record.noteSent(version)
 	up := &update{Change: interest.Change{
-		Publisher: w.record.id, Version: version, State: w.record.state.Public(), Received: c.received, Trace: c.trace,
+		Publisher: w.record.id, Version: version, State: w.seen(presence.Full), Received: c.received, Trace: c.trace,
 	}}
 	if c.received > 0 {
 		up.Due = c.received + int64(held)

@@ -10,6 +10,7 @@ import (
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
+	"rollcall/shard"
 )
 
 // publishAnHourAhead makes Alice Busy while the clock is an hour ahead, and then sets the clock back.
@@ -132,4 +133,90 @@ func TestVersionIsRaisedOnceAndOnlyForAWatcherWhoSeesTheChange(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A watcher has another owner's Busy, and its registration changes its view.
+func TestWatcherWithANewViewIsSentNoOlderState(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		p := EnvOf(s.System).Policies
+		open := *p.Of(Home)
+		hideHome(s.t, s.World)
+		s.register(Dave, 1, 0)
+		Wait(10 * time.Millisecond)
+		open.Tenant, open.Version = Home, p.Of(Home).Version+1
+		*p.Of(Home) = open
+		s.commit.Version += 5 << 16
+		s.register(Dave, 1, s.commit.Version)
+		Wait(time.Second)
+		OwnerOf(s.System).Merged(s.commit)
+		s.sentAfter(time.Second, presence.PresenceUnknown, presence.Busy)
+	})
+}
+
+// The other owner has made two commits. The first is outranked, and a watcher has the second.
+func TestVersionIsNotRaisedAboveAnAwaitedCommit(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		Wait(10 * time.Millisecond)
+		hideHome(s.t, s.World)
+		s.Connect(Bob, "desk").Add(Alice)
+		Wait(10 * time.Millisecond)
+		s.register(Carol, 1, presence.Version(time.Now().UnixMilli()<<16))
+		Wait(10 * time.Millisecond)
+		OwnerOf(s.System).Merged(s.commit)
+		Wait(time.Second)
+		if v := s.MustRead(Alice, Alice).Version; v != s.commit.Version {
+			s.t.Error("the first commit's state was announced above the awaited version")
+		}
+	})
+}
+
+func TestCommitInProgressIsNotShownAfterOptInBegins(t *testing.T) {
+	for _, full := range []bool{false, true} {
+		Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+			w.MustPublish(Alice, w.Away())
+			d := w.Connect(Bob, "desk")
+			Wait(15 * time.Second)
+			beginSlowPublish(w, m)
+			if full {
+				Refusing(w, m).Set("commit", messages.ErrTooFew)
+			} else {
+				w.Backing.Store = slowCommits{m}
+			}
+			p := presence.DefaultPolicy(Home)
+			p.Rules.OptIn = true
+			_, err := w.SetPolicy(t.Context(), p)
+			testkit.Must(t, err)
+			Wait(10 * time.Millisecond)
+			d.Add(Alice)
+			Wait(100 * time.Millisecond)
+			d.Wants(Alice, presence.PresenceUnknown, presence.ActPresenceUnknown)
+			Wait(90 * time.Second)
+			d.NeverSaw(presence.Busy)
+			d.Wants(Alice, presence.PresenceUnknown, presence.ActPresenceUnknown)
+		})
+	}
+}
+
+// A new owner may not know the user's devices yet, so it must not force its state on the watchers.
+func TestVersionIsRaisedAfterTheOwnersGracePeriod(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		var gained shard.Set
+		gained.Add(Alice.Shard())
+		OwnerOf(w.System).StartGrace(gained)
+		w.MustPublish(Alice, Note("old"))
+		w.Backing.Store = slowCommits{m}
+		go w.MustPublish(Alice, Note("new"))
+		Wait(100 * time.Millisecond)
+		w.Backing.Store = m
+		hideHome(t, w)
+		d := w.Connect(Bob, "desk")
+		d.Add(Alice)
+		for _, want := range []string{"old", "new"} {
+			Wait(1200 * time.Millisecond) // the commit takes 1 s, and the grace period 2 s
+			if got, _ := d.Get(Alice); got.Note.Content != want {
+				t.Errorf("the watcher has the note %q, want %q", got.Note.Content, want)
+			}
+			Wait(15 * time.Second)
+		}
+	})
 }
