@@ -220,3 +220,24 @@ func TestVersionIsRaisedAfterTheOwnersGracePeriod(t *testing.T) {
 		}
 	})
 }
+
+// Every new watcher gets a mask above the commit in progress, but only the first has missed the change.
+func TestVersionIsNotRaisedAgainForLaterWatchers(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		w.MustPublish(Alice, w.Away())
+		w.MustPublish(Alice, Put(presence.LastSeenKey, presence.Block{}, time.Time{}))
+		first, later := w.Connect(Bob, "desk"), w.Connect(Carol, "desk")
+		Wait(15 * time.Second)
+		before := m.Announced()
+		w.Backing.Store = &unreliableStore{Store: m, delay: time.Second}
+		go w.MustPublish(Alice, w.Busy())
+		Wait(500 * time.Millisecond)
+		first.Add(Alice)
+		Wait(time.Second)
+		later.Add(Alice)
+		Wait(10 * time.Second)
+		if got := m.Announced() - before; got != 2 {
+			t.Errorf("%d changes entered the feed, want the publish and one repetition", got)
+		}
+	})
+}

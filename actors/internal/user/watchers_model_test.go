@@ -218,11 +218,12 @@ func TestWatchersEndWithWhatTheyRead(t *testing.T) {
 
 func TestWatchersEndWithWhatTheyReadInRareStories(t *testing.T) {
 	for name, steps := range map[string]string{
-		"a raise fails while nobody watches": "slow publish policy watch:bob watch:bob refuse wait wait",
-		"consent ends during a block":        "agree optin slow watch:bob block:bob agree",
-		"opt-in is never committed":          "refuse optin watch:bob optin",
-		"the end of consent is refused":      "agree optin slow refuse agree watch:bob",
-		"a mask outranks a note":             "slow unconfirmed publish lastseen watch:bob watch:bob",
+		"a raise fails while nobody watches":     "slow publish policy watch:bob watch:bob refuse wait wait",
+		"consent ends during a block":            "agree optin slow watch:bob block:bob agree",
+		"opt-in is never committed":              "refuse optin watch:bob optin",
+		"the end of consent is refused":          "agree optin slow refuse agree watch:bob",
+		"a mask outranks a note":                 "slow unconfirmed publish lastseen watch:bob watch:bob",
+		"opt-in covers a commit, and is refused": "watch:bob slow publish refuse optin wait optin",
 	} {
 		t.Run(name, func(t *testing.T) {
 			if fault := playWatchStory(t, strings.Fields(steps)); fault != "" {
