@@ -12,7 +12,7 @@ import (
 // noteSent records that a watcher who may see the user has been sent a state under version v.
 func (r *record) noteSent(v presence.Version) {
 	r.sentAs = max(r.sentAs, v)
-	if r.withheldEarly() { // the watcher got PresenceUnknown, which may never be committed
+	if r.hiddenEarly() { // the watcher got a state that may never be committed
 		r.outranked = true
 	}
 }

@@ -197,20 +197,26 @@ func TestCommitInProgressIsNotShownAfterOptInBegins(t *testing.T) {
 	}
 }
 
+// outrankDuringGrace returns a watcher that has Alice's old note under a higher version than the commit of her new one.
+func outrankDuringGrace(t *testing.T, w *World, m *MemoryStore) *Device {
+	var gained shard.Set
+	gained.Add(Alice.Shard())
+	OwnerOf(w.System).StartGrace(gained)
+	w.MustPublish(Alice, Note("old"))
+	w.Backing.Store = slowCommits{m}
+	go w.MustPublish(Alice, Note("new"))
+	Wait(100 * time.Millisecond)
+	w.Backing.Store = m
+	hideHome(t, w)
+	d := w.Connect(Bob, "desk")
+	d.Add(Alice)
+	return d
+}
+
 // A new owner may not know the user's devices yet, so it must not force its state on the watchers.
 func TestVersionIsRaisedAfterTheOwnersGracePeriod(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
-		var gained shard.Set
-		gained.Add(Alice.Shard())
-		OwnerOf(w.System).StartGrace(gained)
-		w.MustPublish(Alice, Note("old"))
-		w.Backing.Store = slowCommits{m}
-		go w.MustPublish(Alice, Note("new"))
-		Wait(100 * time.Millisecond)
-		w.Backing.Store = m
-		hideHome(t, w)
-		d := w.Connect(Bob, "desk")
-		d.Add(Alice)
+		d := outrankDuringGrace(t, w, m)
 		for _, want := range []string{"old", "new"} {
 			Wait(1200 * time.Millisecond) // the commit takes 1 s, and the grace period 2 s
 			if got, _ := d.Get(Alice); got.Note.Content != want {
@@ -218,6 +224,30 @@ func TestVersionIsRaisedAfterTheOwnersGracePeriod(t *testing.T) {
 			}
 			Wait(15 * time.Second)
 		}
+	})
+}
+
+func TestVersionIsRaisedBeforeTheActorStops(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		d := outrankDuringGrace(t, w, m)
+		Wait(100 * time.Millisecond)
+		d.Watch(actors.WatchChange{Remove: []presence.UserID{Alice}})
+		Wait(time.Hour)
+		d.Add(Alice)
+		Wait(time.Second)
+		if got, _ := d.Get(Alice); got.Note.Content != "new" {
+			t.Errorf("the watcher has the note %q, want the new one", got.Note.Content)
+		}
+	})
+}
+
+// The watcher's masks stay above every commit, so a repetition would gain nothing.
+func TestVersionIsNotRaisedForAWatcherInTheFarFuture(t *testing.T) {
+	withLateCommit(t, true, func(s *lateCommit) {
+		s.register(Bob, 1, new(presence.Clock).Next(time.Now().Add(time.Hour)))
+		s.sentAfter(time.Second, presence.Away)
+		s.MustPublish(Alice, s.Busy())
+		s.sentAfter(10*time.Second, presence.Away, presence.Busy)
 	})
 }
 

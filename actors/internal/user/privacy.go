@@ -26,9 +26,15 @@ func (r *record) rules() presence.Rules {
 // Looking at the committed state is not enough, because that reflects a new policy only after the next commit.
 func (r *record) withheld() bool { return r.Withheld(r.rules()) || r.gone && r.policy().Rules.OptIn }
 
-// withheldEarly reports whether the user is withheld, and the committed state does not say so yet.
-func (r *record) withheldEarly() bool {
-	return r.version != 0 && r.state.Availability != presence.PresenceUnknown && r.withheld()
+// hiddenEarly reports whether the user is withheld or gone, and the committed state does not say so yet.
+func (r *record) hiddenEarly() bool {
+	if r.version == 0 {
+		return false
+	}
+	if r.withheld() {
+		return r.state.Availability != presence.PresenceUnknown
+	}
+	return r.gone && r.state.Visible(r.unpublished())
 }
 
 // endedUnseen reports whether e is a source that has ended, and that dates from before the user agreed to be shown.

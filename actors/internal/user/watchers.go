@@ -133,7 +133,7 @@ func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view pres
 		w.alter(g, g.endpoints+shard.SplitMix(uint64(m.Endpoint)), g.sent)
 	}
 	view = w.decide(viewer)
-	changed := known && view != g.watchers[i].view && !w.blocksUnknown
+	changed := known && view != g.watchers[i].view
 	g.watchers[i] = watcher{endpoint: m.Endpoint, view: view, own: viewer == r.id}
 	have, version := presence.Version(m.Have), w.shownVersion(viewer, view)
 	w.alter(g, g.endpoints, max(g.sent, have, presence.Version(m.Newest)))
@@ -365,7 +365,7 @@ func (w *watchers) recheck() { w.recheckBlocks(false) }
 // recheckBlocks is like recheck. If the state is unchanged, it sends nothing to a watcher who would see no difference,
 // because the message alone would reveal a block.
 func (w *watchers) recheckBlocks(unchanged bool) {
-	unchanged = unchanged && !w.record.withheldEarly() && w.deferred == 0 && (w.pace == nil || !w.pace.waiting)
+	unchanged = unchanged && !w.record.hiddenEarly() && w.deferred == 0 && (w.pace == nil || !w.pace.waiting)
 	w.blocks = nil
 	if w.blocksUnknown {
 		return // no decision is possible until all blocks are known
@@ -425,7 +425,7 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 // send delivers a state to a single endpoint.
 func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
 	w.alter(g, g.endpoints, max(g.sent, v))
-	if r := w.record; v > r.sentAs || r.withheldEarly() {
+	if r := w.record; v > r.sentAs || r.hiddenEarly() {
 		if i, found := g.find(endpoint); found && g.watchers[i].view == presence.Full {
 			r.noteSent(v)
 		}

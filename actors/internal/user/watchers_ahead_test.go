@@ -7,7 +7,6 @@ import (
 
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/interest"
-	"rollcall/internal/directory"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -154,10 +153,7 @@ func TestNoCommitIsAwaitedForAUserWhoMustNotBeShown(t *testing.T) {
 		hidesAs(s, presence.PresenceUnknown)
 	})
 	withLateCommit(t, false, func(s *lateCommit) {
-		leaver := directory.Person{User: Alice, Inactive: true, Source: directory.CSV}
-		people, err := directory.New(Home, true).Apply(directory.Change{People: []directory.Person{leaver}})
-		testkit.Must(s.t, err)
-		s.UseDirectory(func(presence.TenantID) *directory.Snapshot { return people })
+		setInactive(s.t, s.World, true)
 		hidesAs(s, presence.Offline)
 	})
 }

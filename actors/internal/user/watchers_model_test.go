@@ -12,6 +12,7 @@ import (
 
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
+	"rollcall/internal/directory"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -23,7 +24,7 @@ var watchSeeds = flag.Uint64("watch.seeds", 50, "the number of random stories ab
 // watchSteps are the steps of a story about Alice, whom Bob watches from her tenant and Dave from another. Steps that
 // name a setting toggle it.
 var watchSteps = strings.Fields(`publish publish publish slow slow fast refuse unconfirmed mend wait wait pause
-	policy privacy privacy unseen optin agree lastseen theirpolicy distrust
+	policy privacy privacy unseen optin agree lastseen theirpolicy distrust deactivate
 	block:bob block:dave watch:bob watch:bob watch:dave watch:dave session:bob session:dave`)
 
 // unreliableStore delays and fails the commits of Alice.
@@ -86,6 +87,14 @@ func (s *watchStory) setPolicy(p presence.Policy) {
 	testkit.Must(s.t, err)
 }
 
+// setInactive changes Alice's entry in the directory, without telling her actor.
+func setInactive(t *testing.T, w *World, inactive bool) {
+	alice := directory.Person{User: Alice, Inactive: inactive, Source: directory.CSV}
+	people, err := directory.New(Home, true).Apply(directory.Change{People: []directory.Person{alice}})
+	testkit.Must(t, err)
+	w.UseDirectory(func(presence.TenantID) *directory.Snapshot { return people })
+}
+
 func (s *watchStory) do(step string) {
 	s.on[step] = !s.on[step]
 	verb, who, _ := strings.Cut(step, ":")
@@ -117,6 +126,9 @@ func (s *watchStory) do(step string) {
 			p.Federation = presence.AllowList
 		}
 		s.setPolicy(p)
+	case "deactivate":
+		setInactive(s.t, s.World, on)
+		testkit.Must(s.t, NodeOf(s.System).Tell(UserAddress(Alice), &messages.Recheck{}))
 	case "agree":
 		s.choose(presence.AgreedKey, on)
 	case "lastseen":
@@ -224,6 +236,9 @@ func TestWatchersEndWithWhatTheyReadInRareStories(t *testing.T) {
 		"the end of consent is refused":          "agree optin slow refuse agree watch:bob",
 		"a mask outranks a note":                 "slow unconfirmed publish lastseen watch:bob watch:bob",
 		"opt-in covers a commit, and is refused": "watch:bob slow publish refuse optin wait optin",
+		"a deactivation is never committed":      "refuse deactivate watch:bob deactivate",
+		"a deactivation during a block":          "watch:bob slow block:bob deactivate",
+		"a later watcher sees a deactivation":    "watch:dave refuse deactivate watch:bob deactivate",
 	} {
 		t.Run(name, func(t *testing.T) {
 			if fault := playWatchStory(t, strings.Fields(steps)); fault != "" {
