@@ -59,6 +59,9 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 		r.advance(c.Version, now)
 		announce = u.follow(c, now)
 	}
+	if announce && r.outranked && !recheck { // this state must not be raised above commits that are still on their way
+		u.watchers.awaited = max(u.watchers.awaited, r.sentAs)
+	}
 	if c.Version >= u.watchers.awaited {
 		u.watchers.awaited = 0
 	}

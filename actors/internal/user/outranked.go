@@ -6,12 +6,16 @@ import (
 	"rollcall/presence"
 )
 
-// A watcher may be sent a state under a higher version than the committed one, such as that of a policy or a mask. It
-// then ignores a commit that was already in progress. Such a state is outranked, and its owner commits it again.
+// A watcher may be sent a state under a higher version than the committed one, such as that of a policy. It then
+// ignores a commit that was already in progress. Such a state is outranked, and its owner commits it again.
 
 // noteSent records that a watcher who may see the user has been sent a state under version v.
 func (r *record) noteSent(v presence.Version) {
-	r.sentAs = max(r.sentAs, v)
+	// A mask needs no commit, because fanOut exceeds it and a watcher that returns gets a newer one. It counts only if
+	// it comes with a restriction that may never be stored.
+	if !isMask(v) || r.withheld() || r.gone || r.queued != nil && len(r.queued.choices) > 0 {
+		r.sentAs = max(r.sentAs, v)
+	}
 	if r.hiddenEarly() { // the watcher got a state that may never be committed
 		r.outranked = true
 	}

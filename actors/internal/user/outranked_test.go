@@ -1,6 +1,7 @@
 package user_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -113,7 +114,7 @@ func TestPolicyDuringAnotherOwnersCommitDoesNotHideTheChange(t *testing.T) {
 		d.Add(Alice)
 		d.Wants(Alice, presence.Away, presence.ActAway)
 		OwnerOf(s.System).Merged(s.commit)
-		Wait(time.Second)
+		Wait(6 * time.Second) // further commits may arrive for 5 s
 		d.Wants(Alice, presence.Busy, presence.ActInACall)
 	})
 }
@@ -251,23 +252,51 @@ func TestVersionIsNotRaisedForAWatcherInTheFarFuture(t *testing.T) {
 	})
 }
 
-// Every new watcher gets a mask above the commit in progress, but only the first has missed the change.
+// Every new watcher gets a policy's version above the commit in progress, but only the first has missed the change.
 func TestVersionIsNotRaisedAgainForLaterWatchers(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
 		w.MustPublish(Alice, w.Away())
-		w.MustPublish(Alice, Put(presence.LastSeenKey, presence.Block{}, time.Time{}))
 		first, later := w.Connect(Bob, "desk"), w.Connect(Carol, "desk")
 		Wait(15 * time.Second)
 		before := m.Announced()
 		w.Backing.Store = &unreliableStore{Store: m, delay: time.Second}
 		go w.MustPublish(Alice, w.Busy())
 		Wait(500 * time.Millisecond)
+		hideHome(t, w)
 		first.Add(Alice)
 		Wait(time.Second)
+		_, err := w.SetPolicy(t.Context(), presence.DefaultPolicy(Home))
+		testkit.Must(t, err)
 		later.Add(Alice)
 		Wait(10 * time.Second)
 		if got := m.Announced() - before; got != 2 {
 			t.Errorf("%d changes entered the feed, want the publish and one repetition", got)
+		}
+	})
+}
+
+// A watch begins during each of three changes, which is within the burst of the pacing.
+func TestMaskCostsNoCommitAndDelaysNoChange(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		w.MustPublish(Alice, w.Away())
+		hideLastSeen(w, Alice)
+		d, crowd := w.Connect(Bob, "desk"), w.Crowd(3)
+		d.Add(Alice)
+		Wait(15 * time.Second)
+		before := m.Announced()
+		w.Backing.Store = &unreliableStore{Store: m, delay: 10 * time.Millisecond}
+		for i, c := range crowd {
+			go w.MustPublish(Alice, Note(fmt.Sprint(i)))
+			Wait(5 * time.Millisecond)
+			c.Add(Alice)
+			Wait(300 * time.Millisecond)
+			if s, _ := d.Get(Alice); s.Note.Content != fmt.Sprint(i) {
+				t.Errorf("change %d is delayed", i)
+			}
+		}
+		Wait(10 * time.Second)
+		if got := m.Announced() - before; got != len(crowd) {
+			t.Errorf("%d changes entered the feed, want %d", got, len(crowd))
 		}
 	})
 }

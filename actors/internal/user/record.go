@@ -329,7 +329,11 @@ func (u *user) commit(f *pendingCommit) {
 	onlyChoices := len(f.choices) > 0 && len(f.choices) == len(f.elements)
 	// Clearing elements that never existed must not give an unknown user a first version either.
 	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
-	if f.announced || r.version == 0 && !onlyChoices && !onlyCleared {
+	if f.raises && !f.erases && !state.Visible(r.state) {
+		// The present time would put an old state above what another owner has committed meanwhile.
+		f.version = max(r.sentAs, r.version) + 1
+		r.clock.Observe(f.version)
+	} else if f.announced || r.version == 0 && !onlyChoices && !onlyCleared {
 		// The new version must exceed the policy's, which may have been set in the same millisecond.
 		r.clock.Observe(r.policy().Version)
 		// Use the cluster's latest time and not the local one. Viewers may already have the version of a policy that

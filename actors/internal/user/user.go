@@ -231,8 +231,9 @@ func (u *user) awaitDevices(now time.Time) bool {
 // onRecheck applies changes that are due by now, and those of the directory. If m names a tenant, that tenant's policy has changed, so it also
 // decides again what each watcher may see.
 func (u *user) onRecheck(m *messages.Recheck) {
+	withheld := u.record.withheld()
 	u.readDirectory()
-	if len(m.Tenant) > 0 {
+	if len(m.Tenant) > 0 || withheld != u.record.withheld() { // the view of a blocked watcher depends on that too
 		u.watchers.recheck()
 	}
 	u.settle(u.owner.Now())

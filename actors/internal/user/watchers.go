@@ -365,7 +365,7 @@ func (w *watchers) recheck() { w.recheckBlocks(false) }
 // recheckBlocks is like recheck. If the state is unchanged, it sends nothing to a watcher who would see no difference,
 // because the message alone would reveal a block.
 func (w *watchers) recheckBlocks(unchanged bool) {
-	unchanged = unchanged && !w.record.hiddenEarly() && w.deferred == 0 && (w.pace == nil || !w.pace.waiting)
+	unchanged = unchanged && !w.record.hiddenEarly() && !w.record.outranked && w.deferred == 0 && (w.pace == nil || !w.pace.waiting)
 	w.blocks = nil
 	if w.blocksUnknown {
 		return // no decision is possible until all blocks are known
@@ -453,7 +453,7 @@ func (w *watchers) fanOut(c cause, held time.Duration) {
 		w.masked++
 		version = w.masked
 	}
-	w.record.noteSent(version)
+	w.record.noteSent(w.record.version)
 	up := &update{Change: interest.Change{
 		Publisher: w.record.id, Version: version, State: w.seen(presence.Full), Received: c.received, Trace: c.trace,
 	}}
