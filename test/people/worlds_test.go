@@ -270,10 +270,12 @@ func observe(t *testing.T, s secret, holds bool) map[string]string {
 
 var (
 	// random matches what differs between any two nodes.
-	random    = regexp.MustCompile(`127\.0\.0\.1:\d+|rck-\w+|ticket=\w+|"(ticket|token|request-id|client-request-id|node|owner)":"[^"]*"|\d\d:\d\d(:\d\d)? |^\d+ "[^"]*"`)
+	random    = regexp.MustCompile(`127\.0\.0\.1:\d+|rck-\w+|ticket=\w+|"(ticket|token|request-id|client-request-id|node|owner)":"[^"]*"|^\d+ "[^"]*"`)
 	versions  = regexp.MustCompile(`"A[0-9]{10,}"`)
 	dates     = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z?`)
 	unixTimes = regexp.MustCompile(`\b\d{13}(\d{3})?\b`)
+	// clockTexts matches the times in a sentence, which are too coarse to have a phase.
+	clockTexts = regexp.MustCompile(` (\d+ [A-Z][a-z]{2} (\d{4} )?)?\d\d:\d\d(:\d\d)?`)
 )
 
 // normalize replaces each time, in whatever form, by its phase.
@@ -294,7 +296,7 @@ func (w *world) normalize(text string) string {
 		ms, _ := strconv.ParseInt(s[:13], 10, 64)
 		return phase(time.UnixMilli(ms))
 	})
-	return random.ReplaceAllString(text, "<random>")
+	return random.ReplaceAllString(clockTexts.ReplaceAllString(text, " <time>"), "<random>")
 }
 
 // TestHiddenFactsChangeNothingThatAViewerGets compares every route of the table of rights, and the frames of sockets.
