@@ -300,3 +300,22 @@ func TestMaskCostsNoCommitAndDelaysNoChange(t *testing.T) {
 		}
 	})
 }
+
+// The policy comes from a node whose clock is ahead, so the raised version is still in the future at the next publish.
+func TestVersionIsAboveARaisedOneAtTheNextChange(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		w.MustPublish(Alice, w.Away())
+		hideHome(t, w)
+		d := w.Connect(Bob, "desk")
+		Wait(15 * time.Second)
+		beginSlowPublish(w, m)
+		EnvOf(w.System).Policies.Of(Home).Version = new(presence.Clock).Next(time.Now().Add(2 * time.Second))
+		d.Add(Alice)
+		Wait(time.Second)
+		d.Wants(Alice, presence.Busy, presence.ActInACall)
+		_, raised := d.Get(Alice)
+		if next := w.MustPublish(Alice, Note("next")).Version; next <= raised {
+			t.Errorf("the next change has version %v, want more than %v", next, raised)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 	"rollcall/presence"
 )
 
-var watchSeeds = flag.Uint64("watch.seeds", 50, "the number of random stories about watchers")
+var watchSeeds = flag.Uint64("watch.seeds", 100, "the number of random stories about watchers")
 
 // watchSteps are the steps of a story about Alice, whom Bob watches from her tenant and Dave from another. Steps that
 // name a setting toggle it.
@@ -68,18 +69,41 @@ type watchStory struct {
 	on      map[string]bool
 	devices map[string]*Device
 	notes   int
+	// A state that is sent while a block is being stored may outrank it. The viewer may keep that state if its watch
+	// ends before the block is stored, as docs/guarantees.md says. These fields recognize that case, by viewer.
+	blocking map[string]*atomic.Int32    // the number of blocks in progress
+	earlier  map[string]presence.Version // the viewer's version when the first of them began
+	mayKeep  map[string]presence.Version
 }
 
 func (s *watchStory) publish(p actors.Publish) {
 	go func() { _, _ = s.Publish(s.t.Context(), Alice, p) }() // may fail
 }
 
-func (s *watchStory) choose(k presence.Key, on bool) {
+func choice(k presence.Key, on bool) actors.Publish {
 	if on {
-		s.publish(Put(k, presence.Block{}, time.Time{}))
-	} else {
-		s.publish(cleared(k))
+		return Put(k, presence.Block{}, time.Time{})
 	}
+	return cleared(k)
+}
+
+func (s *watchStory) block(who string, on bool) {
+	d := s.devices[who]
+	if s.blocking[who].Add(1) == 1 {
+		_, s.earlier[who] = d.Get(Alice)
+	}
+	go func() {
+		defer s.blocking[who].Add(-1)
+		_, _ = s.Publish(s.t.Context(), Alice, choice(presence.BlockKey(d.Key.User), on)) // may fail
+	}()
+}
+
+func (s *watchStory) unwatch(who string) {
+	d := s.devices[who]
+	if _, v := d.Get(Alice); s.blocking[who].Load() > 0 && v > s.earlier[who] {
+		s.mayKeep[who] = v
+	}
+	d.Watch(actors.WatchChange{Remove: []presence.UserID{Alice}})
 }
 
 func (s *watchStory) setPolicy(p presence.Policy) {
@@ -130,16 +154,16 @@ func (s *watchStory) do(step string) {
 		setInactive(s.t, s.World, on)
 		testkit.Must(s.t, NodeOf(s.System).Tell(UserAddress(Alice), &messages.Recheck{}))
 	case "agree":
-		s.choose(presence.AgreedKey, on)
+		s.publish(choice(presence.AgreedKey, on))
 	case "lastseen":
-		s.choose(presence.LastSeenKey, on)
+		s.publish(choice(presence.LastSeenKey, on))
 	case "block":
-		s.choose(presence.BlockKey(d.Key.User), on)
+		s.block(who, on)
 	case "watch":
 		if on {
 			d.Add(Alice)
 		} else {
-			d.Watch(actors.WatchChange{Remove: []presence.UserID{Alice}})
+			s.unwatch(who)
 		}
 	case "session":
 		if d.Attach("", 0); s.on["watch:"+who] {
@@ -171,7 +195,10 @@ func (s *watchStory) finish() (fault string) {
 	})
 	for _, who := range []string{"bob", "dave"} {
 		d := s.devices[who]
-		got, _ := d.Get(Alice)
+		got, version := d.Get(Alice)
+		if kept, ok := s.mayKeep[who]; ok && version == kept {
+			continue
+		}
 		if want := s.MustRead(d.Key.User, Alice).State; got.Visible(want) {
 			return fmt.Sprintf("%s has %v %q, and reads %v %q", who, got.Availability, got.Note.Content, want.Availability, want.Note.Content)
 		}
@@ -181,7 +208,11 @@ func (s *watchStory) finish() (fault string) {
 
 func playWatchStory(t *testing.T, steps []string) (fault string) {
 	Ticking(t, 100*time.Millisecond, func(t *testing.T, w *World, m *MemoryStore) {
-		s := &watchStory{World: w, t: t, store: &unreliableStore{Store: m}, on: map[string]bool{}}
+		s := &watchStory{
+			World: w, t: t, store: &unreliableStore{Store: m}, on: map[string]bool{},
+			blocking: map[string]*atomic.Int32{"bob": {}, "dave": {}},
+			earlier:  map[string]presence.Version{}, mayKeep: map[string]presence.Version{},
+		}
 		w.Backing.Store = s.store
 		w.MustPublish(Alice, w.Away())
 		s.devices = map[string]*Device{"bob": w.Connect(Bob, "desk"), "dave": w.Connect(Dave, "desk")}
@@ -243,6 +274,7 @@ func TestWatchersEndWithWhatTheyReadInRareStories(t *testing.T) {
 		"consent follows a refused opt-in":       "refuse optin watch:bob mend agree",
 		"a deactivation is never committed":      "refuse deactivate watch:bob deactivate",
 		"a deactivation during a block":          "watch:bob slow block:bob deactivate",
+		"a block between two watches":            "watch:bob watch:bob block:bob",
 		"a later watcher sees a deactivation":    "watch:dave refuse deactivate watch:bob deactivate",
 	} {
 		t.Run(name, func(t *testing.T) {
