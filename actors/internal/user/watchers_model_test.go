@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +35,7 @@ type unreliableStore struct {
 	err    error
 	stores bool // a commit is stored although it fails
 	calls  int
+	stored []presence.Element // the elements that were stored during the current step
 }
 
 func (s *unreliableStore) locked(f func()) {
@@ -58,6 +58,7 @@ func (s *unreliableStore) Commit(c persistence.Commit, announced bool, done func
 			done(0, err)
 			return
 		}
+		s.locked(func() { s.stored = append(s.stored, c.Elements...) })
 		s.Store.Commit(c, announced, func(copies int, _ error) { done(copies, err) })
 	})
 }
@@ -69,11 +70,14 @@ type watchStory struct {
 	on      map[string]bool
 	devices map[string]*Device
 	notes   int
-	// A state that is sent while a block is being stored may outrank it. The viewer may keep that state if its watch
-	// ends before the block is stored, as docs/guarantees.md says. These fields recognize that case, by viewer.
-	blocking map[string]*atomic.Int32    // the number of blocks in progress
-	earlier  map[string]presence.Version // the viewer's version when the first of them began
-	mayKeep  map[string]presence.Version
+	blocks  map[string]storedBlock      // by viewer
+	left    map[string]presence.Version // the version that each viewer had when its last watch ended
+}
+
+// storedBlock is the newest stored block of a viewer, or its removal.
+type storedBlock struct {
+	presence.Element
+	outrankedBy presence.Version // a higher version with which the viewer's watch ended before this was stored
 }
 
 func (s *watchStory) publish(p actors.Publish) {
@@ -87,23 +91,22 @@ func choice(k presence.Key, on bool) actors.Publish {
 	return cleared(k)
 }
 
-func (s *watchStory) block(who string, on bool) {
-	d := s.devices[who]
-	if s.blocking[who].Add(1) == 1 {
-		_, s.earlier[who] = d.Get(Alice)
+// noteBlocks updates s.blocks at the end of a step.
+func (s *watchStory) noteBlocks() {
+	var stored []presence.Element
+	s.store.locked(func() { stored, s.store.stored = s.store.stored, nil })
+	for _, e := range stored {
+		for who, d := range s.devices {
+			if e.Key != presence.BlockKey(d.Key.User) || e.Stamp == s.blocks[who].Stamp {
+				continue
+			}
+			b := storedBlock{Element: e}
+			if v := s.left[who]; v > e.Stamp.Version {
+				b.outrankedBy = v
+			}
+			s.blocks[who] = b
+		}
 	}
-	go func() {
-		defer s.blocking[who].Add(-1)
-		_, _ = s.Publish(s.t.Context(), Alice, choice(presence.BlockKey(d.Key.User), on)) // may fail
-	}()
-}
-
-func (s *watchStory) unwatch(who string) {
-	d := s.devices[who]
-	if _, v := d.Get(Alice); s.blocking[who].Load() > 0 && v > s.earlier[who] {
-		s.mayKeep[who] = v
-	}
-	d.Watch(actors.WatchChange{Remove: []presence.UserID{Alice}})
 }
 
 func (s *watchStory) setPolicy(p presence.Policy) {
@@ -158,12 +161,13 @@ func (s *watchStory) do(step string) {
 	case "lastseen":
 		s.publish(choice(presence.LastSeenKey, on))
 	case "block":
-		s.block(who, on)
+		s.publish(choice(presence.BlockKey(d.Key.User), on))
 	case "watch":
 		if on {
 			d.Add(Alice)
 		} else {
-			s.unwatch(who)
+			_, s.left[who] = d.Get(Alice)
+			d.Watch(actors.WatchChange{Remove: []presence.UserID{Alice}})
 		}
 	case "session":
 		if d.Attach("", 0); s.on["watch:"+who] {
@@ -173,6 +177,7 @@ func (s *watchStory) do(step string) {
 		s.t.Fatalf("unknown step %q", step)
 	}
 	Wait(3 * time.Millisecond)
+	s.noteBlocks()
 }
 
 // finish mends the store, lets everybody watch, and returns what is wrong then, if anything.
@@ -196,10 +201,21 @@ func (s *watchStory) finish() (fault string) {
 	for _, who := range []string{"bob", "dave"} {
 		d := s.devices[who]
 		got, version := d.Get(Alice)
-		if kept, ok := s.mayKeep[who]; ok && version == kept {
-			continue
+		want := s.MustRead(d.Key.User, Alice).State
+		// docs/guarantees.md lets a viewer keep a state that outranks a block or its removal, but only until the next
+		// change that the viewer may see. Neither of them makes Alice unknown, so that answer has another cause.
+		b := s.blocks[who]
+		if version != 0 && version == b.outrankedBy && got.Visible(want) && want.Availability != presence.PresenceUnknown {
+			if b.Value != nil {
+				s.publish(cleared(b.Key))
+			} else {
+				s.do("publish")
+			}
+			Wait(10 * time.Second)
+			got, _ = d.Get(Alice)
+			want = s.MustRead(d.Key.User, Alice).State
 		}
-		if want := s.MustRead(d.Key.User, Alice).State; got.Visible(want) {
+		if got.Visible(want) {
 			return fmt.Sprintf("%s has %v %q, and reads %v %q", who, got.Availability, got.Note.Content, want.Availability, want.Note.Content)
 		}
 	}
@@ -210,8 +226,7 @@ func playWatchStory(t *testing.T, steps []string) (fault string) {
 	Ticking(t, 100*time.Millisecond, func(t *testing.T, w *World, m *MemoryStore) {
 		s := &watchStory{
 			World: w, t: t, store: &unreliableStore{Store: m}, on: map[string]bool{},
-			blocking: map[string]*atomic.Int32{"bob": {}, "dave": {}},
-			earlier:  map[string]presence.Version{}, mayKeep: map[string]presence.Version{},
+			blocks: map[string]storedBlock{}, left: map[string]presence.Version{},
 		}
 		w.Backing.Store = s.store
 		w.MustPublish(Alice, w.Away())
@@ -275,6 +290,7 @@ func TestWatchersEndWithWhatTheyReadInRareStories(t *testing.T) {
 		"a deactivation is never committed":      "refuse deactivate watch:bob deactivate",
 		"a deactivation during a block":          "watch:bob slow block:bob deactivate",
 		"a block between two watches":            "watch:bob watch:bob block:bob",
+		"a change follows an outranked unblock":  "block:bob slow block:bob policy watch:bob watch:bob",
 		"a later watcher sees a deactivation":    "watch:dave refuse deactivate watch:bob deactivate",
 	} {
 		t.Run(name, func(t *testing.T) {
