@@ -464,9 +464,9 @@ type tuning struct {
 	seed       uint64 // seed of the random numbers; 0 picks a random seed
 }
 
-// With these timings, all members learn of a killed member within 3 s, usually 2 s, in clusters of 3 and of 16. A probe
-// fails after 0.25 s. The member is then suspected for 0.75 s (0.9 s with 16 members) if another member confirms the
-// suspicion, and twice as long if not.
+// With these timings, all members usually learn of a killed member within 2 s. With 16 members it can take over 3 s,
+// because probes are in random order. A probe fails after 0.25 s. The member is then suspected for 0.75 s (0.9 s with
+// 16 members) if another member confirms the suspicion, and twice as long if not.
 //
 // The probe interval must be more than twice the probe timeout, because the negative answers to indirect probes take
 // that long to arrive. Without them, the probing member considers itself unhealthy.
