@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"rollcall/internal/base/release"
 )
 
 func TestChecksums(t *testing.T) {
@@ -117,4 +119,17 @@ func TestInstallFromGit(t *testing.T) {
 		import "rollcall/client"
 		func main() { println(client.ErrClosed.Error()) }`)
 	has(t, shell(t, user+"export GOMODCACHE=$1/modules GOFLAGS=\"${GOFLAGS:-} -modcacherw -trimpath\"; cd app; go mod init app\n"+blocks[1][1]+"go run -gcflags='rollcall/...=-N -l' . 2>&1", dir), "client: closed")
+}
+
+func TestPackageManagersRankABuildBetweenReleases(t *testing.T) {
+	begin(t, "dpkg-deb", "rpm")
+	next, between := strings.CutSuffix(release.Version, "-dev")
+	ranks := []string{"1.0.0+20991231000000", strings.TrimSpace(run(t, "dpkg-deb", "--field", built(t, runtime.GOARCH+".deb"), "Version"))}
+	if between {
+		ranks = append(ranks, next)
+	}
+	for i, higher := range ranks[1:] {
+		run(t, "dpkg", "--compare-versions", ranks[i], "lt", higher)
+		has(t, run(t, "rpm", "--eval", `%{lua:print(rpm.vercmp("`+ranks[i]+`", "`+higher+`"))}`), "-1")
+	}
 }

@@ -20,12 +20,13 @@ import (
 
 // Protocol is the version of the protocol between nodes that this node speaks and announces. Version 3 added
 // subscriptions, 4 surveys, 5 stamped writes, 6 forwarded requests for endpoints and tickets, 7 links and slow disks,
-// 8 the directory and API keys, and 9 the replicated table and batches of renewals.
+// 8 the directory and API keys, 9 the replicated table and batches of renewals, and 10 the cluster's identity and
+// confirmed drains.
 //
 // This node reads every version from Oldest up, and skips the additions of newer ones. Raising Oldest shuts earlier
 // releases out of the cluster.
 const (
-	Protocol = 9
+	Protocol = 10
 	Oldest   = 2
 )
 

@@ -15,7 +15,7 @@ import (
 func TestVersionIsPrinted(t *testing.T) {
 	t.Parallel()
 	for _, form := range []string{"version", "--version"} {
-		exits(t, 0, "^rollcall "+regexp.QuoteMeta(release.Last), form)
+		exits(t, 0, "^rollcall "+regexp.QuoteMeta(release.Version), form)
 	}
 }
 

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -53,7 +52,7 @@ func buildOf(stamped string, info *debug.BuildInfo) node.Build {
 		b.Version = commitVersion(main.Version)
 	}
 	if b.Version == "" || b.Version == "(devel)" {
-		b.Version = release.Last + "+devel"
+		b.Version = release.Version
 	}
 	for _, s := range info.Settings {
 		if s.Key == "vcs.revision" {
@@ -63,13 +62,13 @@ func buildOf(stamped string, info *debug.BuildInfo) node.Build {
 	return b
 }
 
-// commitVersion converts the module version that Go records into the version of the same commit's packages: 1.2.3 for a
-// tagged commit, and 1.2.3+TIME for a later one. TIME is the commit's, so versions rise. Without a tag, it counts from
-// the last release.
+// commitVersion converts the module version that Go records into the version of the same commit's packages. A commit
+// without a tag has the version that its source states. Between releases the commit's time is added, so versions rise.
 func commitVersion(v string) string {
 	if when, err := module.PseudoVersionTime(v); err == nil {
-		base, _ := module.PseudoVersionBase(strings.TrimSuffix(v, "+dirty")) // v is valid, since it has a time
-		v = cmp.Or(base, release.Last) + "+" + when.Format(module.PseudoVersionTimestampFormat)
+		if v = release.Version; strings.HasSuffix(v, "-dev") {
+			v += "+" + when.Format(module.PseudoVersionTimestampFormat)
+		}
 	}
 	return strings.TrimPrefix(strings.TrimSuffix(v, "+dirty"), "v")
 }

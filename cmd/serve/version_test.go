@@ -2,12 +2,14 @@ package serve
 
 import (
 	"runtime/debug"
+	"strings"
 	"testing"
 
 	"rollcall/internal/base/release"
 )
 
 func TestVersionOfABuild(t *testing.T) {
+	untagged := strings.Replace(release.Version, "-dev", "-dev+20261227120000", 1)
 	for _, tt := range []struct {
 		stamped string
 		module  debug.Module
@@ -15,12 +17,12 @@ func TestVersionOfABuild(t *testing.T) {
 	}{
 		{"1.2.3", debug.Module{Version: "v0.1.0"}, "1.2.3"},
 		{"", debug.Module{Version: "v0.1.0"}, "0.1.0"},
-		{"", debug.Module{Version: "v0.0.0-20261227120000-5211ac26a1e7"}, release.Last + "+20261227120000"},
-		{"", debug.Module{Version: "v0.0.0-20261227120000-5211ac26a1e7+dirty"}, release.Last + "+20261227120000"},
-		{"", debug.Module{Version: "v1.2.4-0.20261227120000-5211ac26a1e7"}, "1.2.3+20261227120000"},
-		{"", debug.Module{Version: "v1.3.0-rc1.0.20261227120000-5211ac26a1e7"}, "1.3.0-rc1+20261227120000"},
+		{"", debug.Module{Version: "v0.0.0-20261227120000-5211ac26a1e7"}, untagged},
+		{"", debug.Module{Version: "v0.0.0-20261227120000-5211ac26a1e7+dirty"}, untagged},
+		{"", debug.Module{Version: "v1.2.4-0.20261227120000-5211ac26a1e7"}, untagged},
+		{"", debug.Module{Version: "v1.3.0-rc1.0.20261227120000-5211ac26a1e7"}, untagged},
 		{"", debug.Module{Version: "v0.0.0", Replace: &debug.Module{Version: "v0.2.0"}}, "0.2.0"},
-		{"", debug.Module{Version: "(devel)"}, release.Last + "+devel"},
+		{"", debug.Module{Version: "(devel)"}, release.Version},
 	} {
 		info := debug.BuildInfo{Main: tt.module, Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}}}
 		if got := buildOf(tt.stamped, &info); got.Version != tt.want || got.Revision != "abc" {

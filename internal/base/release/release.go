@@ -3,8 +3,9 @@ package release
 
 import "strings"
 
-// Last is the number of the latest release. A build from a commit without a tag adds a suffix, as in 1.0.0+20261229120000.
-const Last = "1.0.0"
+// Version is the version of this source. Between two releases it is the next one's number with the suffix "-dev", which
+// package managers rank below that release.
+const Version = "1.1.0-dev"
 
 // unnumbered has the releases that do not know their own numbers, by the protocol that they speak between nodes.
 var unnumbered = map[uint32]string{2: "0.1.0", 4: "0.2.0", 8: "0.3.0"}

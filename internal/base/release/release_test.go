@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"golang.org/x/mod/semver"
 )
 
 func TestOfMember(t *testing.T) {
@@ -32,14 +34,16 @@ func TestFilesAgreeOnTheReleases(t *testing.T) {
 		return string(text)
 	}
 	sections := regexp.MustCompile(`(?m)^## (\d\S*)`).FindAllStringSubmatch(read("CHANGELOG.md"), -1)
-	if sections[0][1] != Last {
-		t.Errorf("the changelog's latest release is %s, want %s", sections[0][1], Last)
-	}
-	if !strings.Contains(read("sdk/package.json"), `"version": "`+Last+`"`) {
-		t.Errorf("the SDK's version is not %s", Last)
-	}
-	if !strings.Contains(read("CHANGELOG.md"), "## Unreleased") {
+	if latest := sections[0][1]; latest == Version {
 		sections = sections[1:] // this is the release itself, and a commit cannot contain its own name
+	} else if !strings.HasSuffix(Version, "-dev") || semver.Compare("v"+Version, "v"+latest) <= 0 {
+		t.Errorf("the version %s is neither the changelog's latest release %s, nor a later one with -dev", Version, latest)
+	}
+	if strings.Contains(read("CHANGELOG.md"), "## Unreleased") != strings.HasSuffix(Version, "-dev") {
+		t.Errorf("the version is %s: it must end with -dev exactly if the changelog has unreleased changes", Version)
+	}
+	if !strings.Contains(read("sdk/package.json"), `"version": "`+Version+`"`) {
+		t.Errorf("the SDK's version is not %s", Version)
 	}
 	for _, section := range sections {
 		if !strings.Contains(read("test/clustertest/releases.txt"), " "+section[1]+"\n") {
