@@ -21,6 +21,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/node"
 	"rollcall/limit"
 	"rollcall/persistence"
@@ -72,7 +73,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	c := node.Config{
 		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout, DrainDelay: s.DrainDelay,
 		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.notifyHosts(), Build: Build(), LogRequests: logs.requests.Load,
-		LDAP: s.ldap(), PingAfter: s.PingAfter, StoreNames: s.StoreNames,
+		LDAP: s.ldap(), PingAfter: s.PingAfter, StoreNames: s.StoreNames, Conditions: new(condition.Board),
 	}
 	c.DefaultPolicy, _ = s.defaults() // Verify has checked it
 	limitMemory(c.Log, memlimit.FromCgroup)

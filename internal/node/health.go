@@ -14,7 +14,7 @@ import (
 func (n *Node) newMonitor(c *Config) *monitor.Monitor {
 	m := monitor.Config{
 		Metrics: n.registry, Traffic: n.actorMetrics, MinCopies: c.Min, Draining: n.drain.draining, LastBackup: n.lastBackup.Time,
-		Issuers: func() []health.Issuer { return issuers(c.Verifier) }, Now: c.Now,
+		Issuers: func() []health.Issuer { return issuers(c.Verifier) }, Now: c.Now, Conditions: n.conditions,
 	}
 	if c.Server.Admin != nil {
 		m.Admin = c.Server.Admin.Addr().String()

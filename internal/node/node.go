@@ -41,6 +41,7 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/gateway/webhooks"
 	"rollcall/internal/admin"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/clusterdata"
 
 	"rollcall/internal/admin/health/monitor"
@@ -95,7 +96,8 @@ type Config struct {
 	Name        string // the node's name, shown to operators
 	Build       Build
 	Traces      tracing.Config
-	LogRequests func() bool // reports whether to log every request; nil means false
+	Conditions  *condition.Board // has the results of parts that were created before the node; may be nil
+	LogRequests func() bool      // reports whether to log every request; nil means false
 }
 
 // Build identifies the version of the program that a node runs.
@@ -161,6 +163,7 @@ type Node struct {
 	roster         *roster.Roster
 	membersChanged chan struct{} // capacity 1; signals that the admitted members have changed
 
+	conditions   *condition.Board
 	monitor      *monitor.Monitor
 	actorMetrics *prometheus.Registry // the part of registry that the actors fill
 
@@ -187,6 +190,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n.stop = stop
 	c.Log = slog.New(namingHandler{c.Log.Handler(), &n.gossip})
 	n.log = c.Log
+	n.conditions = cmp.Or(c.Conditions, new(condition.Board))
 	n.catchPanics(&c)
 	n.wheel.StartBy(context.Background(), n.keepTime(&c))
 	if err := n.start(ctx, &c); err != nil {

@@ -45,6 +45,7 @@ func Judge(v View) Report {
 		j.checkRenewal(n)
 		j.checkNode(n)
 	}
+	j.checkConditions()
 	j.checkShards()
 	j.checkClocks()
 	j.checkIssuers()
@@ -62,7 +63,7 @@ func Judge(v View) Report {
 	for _, n := range j.Nodes {
 		n.DrainRisks = []string{}
 		if n.Live() {
-			n.DrainRisks = j.drainRisks(n)
+			n.DrainRisks = append(j.drainRisks(n), conditionRisks(n)...)
 			n.SafeToDrain = len(n.DrainRisks) == 0
 		}
 		r.Nodes = append(r.Nodes, n)

@@ -4,7 +4,11 @@
 // arguments, and never does I/O or reads a clock. The same View always gives the same Report.
 package health
 
-import "time"
+import (
+	"time"
+
+	"rollcall/internal/base/condition"
+)
 
 // Level is the severity of a reason, or the verdict on a cluster.
 type Level string
@@ -110,6 +114,8 @@ type Figures struct {
 	Renewal      Renewal              `json:"renewal,omitzero"`
 	Issuers      []Issuer             `json:"issuers,omitempty"`
 	LastBackup   time.Time            `json:"lastBackup,omitzero"` // time of the last good backup that the node knows of
+
+	Conditions []condition.Result `json:"conditions,omitempty"` // the last results of the node's parts
 
 	Rows    Rows    `json:"rows,omitzero"`
 	Tenants Tenants `json:"tenants,omitzero"`

@@ -244,6 +244,18 @@ components:
         issuers: {type: array, items: {$ref: "#/components/schemas/HealthIssuer"}}
         absent: {type: array, items: {$ref: "#/components/schemas/HealthMember"}, description: The members that this node misses.}
         rows: {$ref: "#/components/schemas/HealthRows"}
+        conditions: {type: array, items: {$ref: "#/components/schemas/HealthCondition"}}
+    HealthCondition:
+      type: object
+      description: The last result of an outside system, a budget or a store at one node.
+      required: [check, level]
+      properties:
+        check: *string
+        subject: {type: string, description: "Which of several, such as an issuer's URL."}
+        level: {type: string, x-extensible-enum: [ok, warning, failing]}
+        cause: *string
+        remedy: *string
+        noRestart: {type: boolean, description: The node might not start again.}
     HealthRows:
       type: object
       description: The state of a node's copy of the directory, keys and policies.

@@ -12,6 +12,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"rollcall/internal/admin/health"
+	"rollcall/internal/base/condition"
 )
 
 // SampleEvery is the interval at which Sample must be called.
@@ -19,10 +20,11 @@ const SampleEvery = 10 * time.Second
 
 // Config holds the sources of a node's figures.
 type Config struct {
-	Metrics   prometheus.Gatherer // all metrics of the node
-	Traffic   prometheus.Gatherer // a part of Metrics that is cheap to gather and has the delivery latency
-	Admin     string              // host:port of the admin listener; may be empty
-	MinCopies int
+	Metrics    prometheus.Gatherer // all metrics of the node
+	Traffic    prometheus.Gatherer // a part of Metrics that is cheap to gather and has the delivery latency
+	Admin      string              // host:port of the admin listener; may be empty
+	MinCopies  int
+	Conditions *condition.Board
 
 	Draining   func() bool
 	Issuers    func() []health.Issuer
@@ -69,6 +71,7 @@ func (m *Monitor) Figures() health.Figures {
 		},
 		ClockAheadMS: int64(1000 * (all.value("clock_apart_seconds") + all.value("clock_off_seconds"))),
 		Certificates: all.certificates(),
+		Conditions:   c.Conditions.Results(),
 	}
 	if c.LastBackup != nil {
 		f.LastBackup = c.LastBackup()

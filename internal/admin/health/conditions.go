@@ -1,0 +1,37 @@
+package health
+
+import "rollcall/internal/base/condition"
+
+// checkConditions turns the bad results of the nodes' parts into reasons. Nodes with the same result share one reason.
+func (j *judgement) checkConditions() {
+	var results []condition.Result
+	nodes := map[condition.Result][]Node{}
+	for _, n := range j.answered {
+		for _, r := range n.Figures.Conditions {
+			if r.Level != condition.OK && nodes[r] == nil {
+				results = append(results, r)
+			}
+			nodes[r] = append(nodes[r], n)
+		}
+	}
+	for _, r := range results {
+		level := Degraded
+		if r.Level == condition.Warning {
+			level = Note
+		}
+		j.add(r.Check, level, r.Remedy, "On %s: %s", labels(nodes[r]), r.Cause)
+	}
+}
+
+// conditionRisks returns a sentence for each result with which a node might not start again.
+func conditionRisks(n Node) (risks []string) {
+	if n.Figures == nil {
+		return nil
+	}
+	for _, r := range n.Figures.Conditions {
+		if r.NoRestart {
+			risks = append(risks, n.Label()+" might not start again. "+r.Cause)
+		}
+	}
+	return risks
+}
