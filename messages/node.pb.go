@@ -1532,6 +1532,7 @@ type SetPolicy struct {
 	Policy        *Policy                `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
 	Write         *WriteStamp            `protobuf:"bytes,2,opt,name=write,proto3" json:"write,omitempty"`
 	IfMatch       []uint64               `protobuf:"fixed64,3,rep,packed,name=if_match,json=ifMatch,proto3" json:"if_match,omitempty"` // the stored policy must have one of these versions; empty matches any
+	Settings      []string               `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty"`                       // the names of the settings that count as written even if they do not change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1583,6 +1584,13 @@ func (x *SetPolicy) GetWrite() *WriteStamp {
 func (x *SetPolicy) GetIfMatch() []uint64 {
 	if x != nil {
 		return x.IfMatch
+	}
+	return nil
+}
+
+func (x *SetPolicy) GetSettings() []string {
+	if x != nil {
+		return x.Settings
 	}
 	return nil
 }
@@ -3905,11 +3913,12 @@ const file_node_proto_rawDesc = "" +
 	"\x06Blocks\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12*\n" +
 	"\x05users\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\x05users\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\x82\x01\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\x9e\x01\n" +
 	"\tSetPolicy\x12+\n" +
 	"\x06policy\x18\x01 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\x12-\n" +
 	"\x05write\x18\x02 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12\x19\n" +
-	"\bif_match\x18\x03 \x03(\x06R\aifMatch\"c\n" +
+	"\bif_match\x18\x03 \x03(\x06R\aifMatch\x12\x1a\n" +
+	"\bsettings\x18\x04 \x03(\tR\bsettings\"c\n" +
 	"\tPolicySet\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12+\n" +
 	"\x06policy\x18\x02 \x01(\v2\x13.rollcall.v1.PolicyR\x06policy\"\x8a\x02\n" +
