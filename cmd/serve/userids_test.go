@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/cmd/internal/userids"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/directory"
 	"rollcall/internal/testkit"
+	"rollcall/internal/userids"
 	"rollcall/presence"
 )
 

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"rollcall/cmd/internal/userids"
 	"rollcall/cmd/serve"
 	"rollcall/gateway/auth"
 	"rollcall/internal/signin"
+	"rollcall/internal/userids"
 )
 
 // presentScheme returns the settings that decide users' ids. If the file has no issuer, as after the package was purged,

@@ -17,8 +17,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"rollcall/cmd/internal/userids"
 	"rollcall/cmd/serve"
+	"rollcall/internal/userids"
 )
 
 // packageFile is the configuration file of the packaged service.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"rollcall/cmd/internal/userids"
 	"rollcall/internal/testkit"
+	"rollcall/internal/userids"
 )
 
 var ada = claims{"email": "ada@example.com", "email_verified": true, "hd": "example.com", "groups_direct": []string{"acme/staff"}}
