@@ -4,18 +4,13 @@
 package devca
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/big"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -23,13 +18,12 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/internal/base/authority"
 	"rollcall/saved"
 )
 
 // Identity returns the URI that marks a certificate's holder as a node of the given cluster.
-func Identity(cluster string) string {
-	return (&url.URL{Scheme: "rollcall", Host: cluster, Path: "/node"}).String()
-}
+func Identity(cluster string) string { return authority.Identity(cluster).String() }
 
 // Request describes the secrets that Write creates.
 type Request struct {
@@ -47,11 +41,7 @@ type Node struct {
 	Hosts []string
 }
 
-const (
-	authorityTime = 10 * 365 * 24 * time.Hour
-	slack         = time.Hour // certificates are backdated by this much, for clocks that are behind
-	keyBytes      = 32
-)
+const keyBytes = 32
 
 // Write creates the authority (ca.pem, ca-key.pem) and the gossip key (gossip.keys) in r.Dir, unless they exist. For
 // each node it then writes a subdirectory with all that the node needs: ca.pem, gossip.keys, and a new node.pem and
@@ -66,9 +56,9 @@ func Write(r Request) error {
 		return fmt.Errorf("devca: %w", err)
 	}
 	renewal := exists(filepath.Join(r.Dir, "ca.pem"))
-	ca, key, err := r.authority()
+	ca, err := r.authority()
 	if err == nil && renewal {
-		err = r.checkTrusted(ca)
+		err = r.checkTrusted(ca.Certificate)
 	}
 	if err != nil {
 		return err
@@ -78,11 +68,11 @@ func Write(r Request) error {
 		return err
 	}
 	for _, n := range r.Nodes {
-		if err := r.node(n, ca, key); err != nil {
+		if err := r.node(n, ca); err != nil {
 			return err
 		}
 		if path := filepath.Join(r.Dir, n.Name, "ca.pem"); !renewal || !exists(path) {
-			err = writePEM(path, "CERTIFICATE", ca.Raw, 0o644)
+			err = write(path, ca.PEM(), 0o644)
 		}
 		if path := filepath.Join(r.Dir, n.Name, "gossip.keys"); err == nil && !exists(path) {
 			err = write(path, gossip, 0o600)
@@ -122,7 +112,7 @@ func Created(dir string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	return list[0].NotBefore.Add(slack), nil
+	return list[0].NotBefore.Add(authority.Backdating), nil
 }
 
 // readAuthorities returns the certificates in a PEM file. A file without any is an error.
@@ -168,66 +158,42 @@ func (r *Request) validate() error {
 }
 
 // authority loads the certificate authority from r.Dir, or creates it if there is none.
-func (r *Request) authority() (*x509.Certificate, *ecdsa.PrivateKey, error) {
+func (r *Request) authority() (ca authority.Authority, err error) {
 	certPath, keyPath := filepath.Join(r.Dir, "ca.pem"), filepath.Join(r.Dir, "ca-key.pem")
 	certPEM, err := os.ReadFile(certPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r.makeAuthority(certPath, keyPath)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("devca: %w", err)
+		return ca, fmt.Errorf("devca: %w", err)
 	}
 	keyPEM, err := os.ReadFile(keyPath)
 	if err != nil {
-		return nil, nil, fmt.Errorf("devca: there is an authority without its key: %w", err)
+		return ca, fmt.Errorf("devca: there is an authority without its key: %w", err)
 	}
 	certPEM, errCert := saved.Text(certPEM)
 	keyPEM, errKey := saved.Text(keyPEM)
 	if err := errors.Join(errCert, errKey); err != nil {
-		return nil, nil, fmt.Errorf("devca: ca.pem or ca-key.pem in %s %w", r.Dir, err)
+		return ca, fmt.Errorf("devca: ca.pem or ca-key.pem in %s %w", r.Dir, err)
 	}
-	certBlock, _ := pem.Decode(certPEM)
-	keyBlock, _ := pem.Decode(keyPEM)
-	if certBlock == nil || keyBlock == nil {
-		return nil, nil, fmt.Errorf("devca: ca.pem or ca-key.pem in %s is not PEM", r.Dir)
+	if block, _ := pem.Decode(certPEM); block == nil {
+		return ca, fmt.Errorf("devca: ca.pem in %s is not PEM", r.Dir)
 	}
-	cert, err := x509.ParseCertificate(certBlock.Bytes)
-	if err != nil {
-		return nil, nil, fmt.Errorf("devca: %s: %w", certPath, err)
+	if ca, err = authority.Parse(certPEM, keyPEM); err != nil {
+		return ca, fmt.Errorf("devca: ca-key.pem in %s %w", r.Dir, err)
 	}
-	key, err := x509.ParseECPrivateKey(keyBlock.Bytes)
-	if err != nil {
-		return nil, nil, fmt.Errorf("devca: %s: %w", keyPath, err)
-	}
-	if !key.PublicKey.Equal(cert.PublicKey) {
-		return nil, nil, fmt.Errorf("devca: ca-key.pem in %s is not the key of ca.pem", r.Dir)
-	}
-	return cert, key, nil
+	return ca, nil
 }
 
-func (r *Request) makeAuthority(certPath, keyPath string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+func (r *Request) makeAuthority(certPath, keyPath string) (authority.Authority, error) {
+	ca, err := authority.New(r.Cluster, r.Now)
 	if err != nil {
-		return nil, nil, fmt.Errorf("devca: %w", err)
+		return ca, fmt.Errorf("devca: %w", err)
 	}
-	cert := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: "Rollcall development authority of " + r.Cluster},
-		NotBefore: r.Now.Add(-slack), NotAfter: r.Now.Add(authorityTime),
-		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		IsCA:     true, BasicConstraintsValid: true, MaxPathLenZero: true,
+	if err := write(keyPath, authority.KeyPEM(ca.Key), 0o600); err != nil {
+		return ca, err
 	}
-	der, err := sign(cert, cert, &key.PublicKey, key)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := writeKey(keyPath, key); err != nil {
-		return nil, nil, err
-	}
-	if err := writePEM(certPath, "CERTIFICATE", der, 0o644); err != nil {
-		return nil, nil, err
-	}
-	made, err := x509.ParseCertificate(der)
-	return made, key, err
+	return ca, write(certPath, ca.PEM(), 0o644)
 }
 
 // gossipKeys returns the contents of gossip.keys, and creates the file with one key if it is missing.
@@ -249,63 +215,20 @@ func (r *Request) gossipKeys() ([]byte, error) {
 }
 
 // node writes a new certificate and key into the node's directory.
-func (r *Request) node(n Node, ca *x509.Certificate, caKey *ecdsa.PrivateKey) error {
-	identity, err := url.Parse(Identity(r.Cluster))
-	if err != nil {
+func (r *Request) node(n Node, ca authority.Authority) error {
+	if _, err := url.Parse(Identity(r.Cluster)); err != nil {
 		return fmt.Errorf("devca: cluster %q: %w", r.Cluster, err)
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	holder, key := authority.Holder{Cluster: r.Cluster, Name: n.Name, Hosts: n.Hosts}, authority.NewKey()
+	cert, err := ca.Issue(holder, key.Public(), r.Now.Add(-authority.Backdating), r.Now.Add(r.Valid))
 	if err != nil {
-		return fmt.Errorf("devca: %w", err)
-	}
-	cert := &x509.Certificate{
-		Subject:   pkix.Name{CommonName: n.Name},
-		NotBefore: r.Now.Add(-slack), NotAfter: r.Now.Add(r.Valid),
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
-		URIs:        []*url.URL{identity},
-	}
-	for _, h := range n.Hosts {
-		if ip := net.ParseIP(h); ip != nil {
-			cert.IPAddresses = append(cert.IPAddresses, ip)
-		} else {
-			cert.DNSNames = append(cert.DNSNames, h)
-		}
-	}
-	der, err := sign(cert, ca, &key.PublicKey, caKey)
-	if err != nil {
-		return err
+		return fmt.Errorf("devca: sign a certificate: %w", err)
 	}
 	dir := filepath.Join(r.Dir, n.Name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("devca: %w", err)
 	}
-	return errors.Join(writePEM(filepath.Join(dir, "node.pem"), "CERTIFICATE", der, 0o644), writeKey(filepath.Join(dir, "node-key.pem"), key))
-}
-
-func sign(cert, parent *x509.Certificate, public *ecdsa.PublicKey, key *ecdsa.PrivateKey) ([]byte, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("devca: %w", err)
-	}
-	cert.SerialNumber = serial
-	der, err := x509.CreateCertificate(rand.Reader, cert, parent, public, key)
-	if err != nil {
-		return nil, fmt.Errorf("devca: sign a certificate: %w", err)
-	}
-	return der, nil
-}
-
-func writeKey(path string, key *ecdsa.PrivateKey) error {
-	der, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		return fmt.Errorf("devca: %w", err)
-	}
-	return writePEM(path, "EC PRIVATE KEY", der, 0o600)
-}
-
-func writePEM(path, kind string, der []byte, mode fs.FileMode) error {
-	return write(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
+	return errors.Join(write(filepath.Join(dir, "node.pem"), cert, 0o644), write(filepath.Join(dir, "node-key.pem"), authority.KeyPEM(key), 0o600))
 }
 
 // write replaces a file atomically.

@@ -30,6 +30,7 @@ type Credentials struct {
 	log           *slog.Logger
 	now           func() time.Time
 	current       atomic.Pointer[material]
+	guests        atomic.Pointer[guestService] // nil until ServeGuests is called
 
 	mu    sync.Mutex
 	tried [sha256.Size]byte // hash of the files at the last attempt to load them
@@ -211,7 +212,7 @@ func (c *Credentials) transport() credentials.TransportCredentials {
 			return err
 		}
 	}
-	return credentials.NewTLS(&tls.Config{
+	mutual := credentials.NewTLS(&tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		NextProtos:             []string{"h2"},
 		SessionTicketsDisabled: true, // a resumed session would outlive a change of authority
@@ -222,8 +223,11 @@ func (c *Credentials) transport() credentials.TransportCredentials {
 		// the cluster's name instead of a host name.
 		InsecureSkipVerify: true,
 		VerifyConnection:   check(x509.ExtKeyUsageServerAuth),
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			m := c.current.Load()
+			if g := c.guests.Load(); g != nil && slices.Contains(hello.SupportedProtos, g.protocol) {
+				return g.config(m.certificate), nil
+			}
 			return &tls.Config{
 				MinVersion:             tls.VersionTLS13,
 				NextProtos:             []string{"h2"},
@@ -235,6 +239,7 @@ func (c *Credentials) transport() credentials.TransportCredentials {
 			}, nil
 		},
 	})
+	return guestFilter{mutual, &c.guests}
 }
 
 // authorityExpiry returns how long the authorities above a certificate stay valid, given the certificate's verified

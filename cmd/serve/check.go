@@ -171,7 +171,7 @@ func (s *Flags) checkCluster(ctx context.Context) error {
 		all = append(all, errPublicURL(s.Listen))
 	}
 	if s.wanted() && s.Secrets != "" && s.checkSecretFiles() == nil {
-		_, err := peers.LoadCredentials(s.Secrets, s.Cluster, slog.New(slog.DiscardHandler), time.Now)
+		_, err := peers.LoadCredentials(s.Secrets, s.Cluster, slog.New(slog.DiscardHandler), s.certificateTime)
 		if err != nil {
 			all = append(all, fmt.Errorf("--secrets for --cluster %s: %w", s.Cluster, err))
 		}

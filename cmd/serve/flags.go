@@ -56,7 +56,7 @@ type Flags struct {
 	FeedRetention time.Duration `default:"72h" help:"How long the change feed keeps a change: from 10m to 672h, which is 28 days. Give all nodes the same time."`
 	PingAfter     time.Duration `default:"5s" help:"Silence after which an active client pings its node, from 1s to 15s, and 5s less than the grace period at most. It leaves a hung node 3 s later. A longer time costs the node less."`
 
-	ACME          bool   `name:"acme" group:"Automatic HTTPS" help:"Obtain and renew a certificate for the host of --public-url, and agree to the authority's terms. For a single node that the authority can reach on port 443."`
+	ACME          bool   `name:"acme" group:"Automatic HTTPS" help:"Obtain and renew a certificate for the host of --public-url, and agree to the authority's terms. The authority must reach this node, and no other, on port 443 of that host."`
 	ACMEEmail     string `name:"acme-email" group:"Automatic HTTPS" placeholder:"ADDRESS" help:"Mail address for a new account at the authority."`
 	ACMEDirectory string `name:"acme-directory" group:"Automatic HTTPS" placeholder:"URL" help:"ACME directory of the authority. Default: that of Let's Encrypt."`
 	ACMECAFile    string `name:"acme-ca-file" group:"Automatic HTTPS" placeholder:"FILE" help:"Roots in PEM to trust at --acme-directory. Default: the machine's."`

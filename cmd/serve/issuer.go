@@ -173,20 +173,25 @@ func (s *Flags) tokens(ctx context.Context, dev bool, c *node.Config) (trust aut
 
 func (s *Flags) devTokens(c *node.Config) (err error) {
 	c.Page, c.Agents = web.Handler(), s.agentPrograms()
-	d := devissuer.Config{KeyFile: s.DevKey, URL: c.Base + "/dev", Audience: node.Audience}
-	if d.KeyFile == "" {
-		// Put the key next to the data directory, which belongs to the store alone.
-		d.KeyFile = filepath.Clean(s.Data) + ".dev-key"
-	}
+	d := devissuer.Config{KeyFile: s.devKeyFile(), URL: c.Base + "/dev", Audience: node.Audience}
 	if c.Cluster != nil { // the nodes of a cluster must accept each other's tokens
 		d.Name = "urn:rollcall:development:" + c.Cluster.Name
-		if s.DevKey == "" {
-			d.KeyFile = filepath.Join(filepath.Dir(filepath.Clean(s.Data)), c.Cluster.Name+".dev-key")
-		}
 	}
 	if err := os.MkdirAll(filepath.Dir(d.KeyFile), 0o700); err != nil {
 		return fmt.Errorf("development key: %w", err)
 	}
 	c.Issuer, err = devissuer.New(d)
 	return err
+}
+
+// devKeyFile returns --dev-key, or a file next to the data directory, which belongs to the store alone.
+func (s *Flags) devKeyFile() string {
+	switch data := filepath.Clean(s.Data); {
+	case s.DevKey != "":
+		return s.DevKey
+	case s.wanted():
+		return filepath.Join(filepath.Dir(data), s.Cluster+".dev-key")
+	default:
+		return data + ".dev-key"
+	}
 }

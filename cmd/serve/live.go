@@ -51,6 +51,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c node.Config) (err erro
 	defer l.mu.Unlock()
 	l.input, l.settings, l.implicitDev = s.input, slices.Clone(s.settings), s.implicitDev()
 	l.tokenFile, l.peerFiles, l.own = s.AdminTokenFile, peerPair(s), s.ownFlags
+	secrets := openManagedSecrets(m, s, c.Conditions) // first, because the admin listener may serve the certificate that this renews
 	var errPublic, errAdmin error
 	c.Server.TLS, errPublic = l.public.open(publicPair(s))
 	c.Server.AdminTLS, errAdmin = l.admin.open(adminPair(s))
@@ -82,6 +83,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c node.Config) (err erro
 		defer panics.New(c.Log, nil, c.Fatal).All("the reading of the configuration")
 		m.watch(background, s)
 	})
+	secrets.start(background, panics.New(c.Log, nil, c.Fatal))
 	if l.renewer != nil {
 		l.watching.Go(func() {
 			defer panics.New(c.Log, nil, c.Fatal).All("the renewal of the certificate")

@@ -6,7 +6,7 @@ getent group rollcall >/dev/null || groupadd --system rollcall
 getent passwd rollcall >/dev/null ||
   useradd --system --gid rollcall --home-dir /var/lib/rollcall --shell /usr/sbin/nologin --comment Rollcall rollcall
 [ -d /var/lib/rollcall ] || install -d -o rollcall -g rollcall -m 0700 /var/lib/rollcall
-[ -e /var/lib/rollcall/data ] || grep -Eqs '^(issuer|token-key|token-secret-file)' /etc/rollcall/rollcall.yaml || echo "Next, run: sudo rollcall setup"
+[ -e /var/lib/rollcall/data ] || grep -Eqs '^(issuer|token-key|token-secret-file)' /etc/rollcall/rollcall.yaml || echo "Next, run: sudo rollcall setup. To add this machine to a cluster instead, run on a member: sudo rollcall invite"
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   systemctl try-restart rollcall.service || echo "rollcall has not started again: see journalctl -u rollcall" >&2

@@ -23,8 +23,21 @@ func Write(path string, content []byte) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
+	syncFolderOf(path)
+	return nil
+}
+
+// Remove deletes a file durably. Of several concurrent calls, only one succeeds.
+func Remove(path string) error {
+	err := os.Remove(path)
+	if err == nil {
+		syncFolderOf(path)
+	}
+	return err
+}
+
+func syncFolderOf(path string) {
 	if dir, err := os.Open(filepath.Dir(path)); err == nil {
 		_, _ = dir.Sync(), dir.Close() // Windows cannot sync a folder
 	}
-	return nil
 }

@@ -23,12 +23,12 @@ func LocalNode() kong.Option {
 		if _, named := os.LookupEnv(adminVariable); named || !slices.Contains(flag.Envs, adminVariable) {
 			return nil, nil
 		}
-		return cmp.Or(localURL(cmp.Or(os.Getenv("ROLLCALL_CONFIG"), PackageFile)), flag.Default), nil
+		return cmp.Or(LocalURL(cmp.Or(os.Getenv("ROLLCALL_CONFIG"), PackageFile)), flag.Default), nil
 	}))
 }
 
-// localURL returns the URL of the admin listener in a configuration file, or "" if that is unknown.
-func localURL(path string) string {
+// LocalURL returns the URL of the admin listener in a configuration file, or "" if that is unknown.
+func LocalURL(path string) string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // reading a pipe may block
 		return ""
 	}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -149,8 +150,8 @@ func ShowSettings(out io.Writer, all []admin.SettingReport) error {
 	return err
 }
 
-// asYAML formats a value as JSON, which is valid YAML. A string that mangled.Check would reject gets the tag !!str, so
-// that it can be read back.
+// asYAML formats a value so that it can be read back. Invisible characters are escaped, and a string that mangled.Check
+// would reject gets the tag !!str.
 func asYAML(value any) (string, error) {
 	if list, ok := value.([]any); ok {
 		items := make([]string, len(list))
@@ -162,10 +163,12 @@ func asYAML(value any) (string, error) {
 		}
 		return "[" + strings.Join(items, ",") + "]", nil
 	}
-	encoded, err := json.Marshal(value)
 	if text, ok := value.(string); ok && mangled.Check(text) != nil {
-		return "!!str " + string(encoded), err
+		return "!!str " + strconv.Quote(text), nil
+	} else if ok {
+		return strconv.Quote(text), nil
 	}
+	encoded, err := json.Marshal(value)
 	return string(encoded), err
 }
 

@@ -17,12 +17,13 @@ import (
 // draft holds changes to a configuration file and to the secrets beside it. They are applied to the file as it is at each
 // use, so the administrator may mend it while setup waits.
 type draft struct {
-	path    string
-	scratch string            // a private folder in which the result is tried out
-	present settings.Settings // the file's settings at the start
-	owner   owner
-	changes []setting
-	secrets map[string]string // the contents of new files, by path
+	path     string
+	scratch  string            // a private folder in which the result is tried out
+	present  settings.Settings // the file's settings at the start
+	owner    owner
+	changes  []setting
+	appendix string            // lines of YAML with settings that the file does not have
+	secrets  map[string]string // the contents of new files, by path
 }
 
 func newDraft(path string) (d *draft, err error) {
@@ -31,7 +32,7 @@ func newDraft(path string) (d *draft, err error) {
 		return nil, err
 	}
 	if err := checkWritable(filepath.Dir(d.path)); err != nil {
-		return nil, fmt.Errorf("%s cannot be written: run setup with sudo, or name another file with --config (%w)", d.path, err)
+		return nil, fmt.Errorf("%s cannot be written: use sudo, or name another file with --config (%w)", d.path, err)
 	}
 	if exists(d.path) {
 		if d.present, err = settings.Load(new(serve.Flags), fileInput(d.path)); err != nil {
@@ -113,7 +114,7 @@ func (d *draft) text() (string, error) {
 	if text, err = edit(text, d.changes); err != nil {
 		return "", fmt.Errorf("%s: %w", d.path, err)
 	}
-	return text, nil
+	return text + d.appendix, nil
 }
 
 // load returns the settings that a node would read after write. New secrets are named by their copies in d.scratch.

@@ -23,7 +23,9 @@ func (s setting) String() string {
 		value.Content = append(value.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: text})
 	}
 	if len(s.values) == 1 {
-		value = value.Content[0]
+		if value = value.Content[0]; value.Value == "" { // without quotes it would count as not set
+			value.Style = yaml.DoubleQuotedStyle
+		}
 	}
 	text, _ := yaml.Marshal(value) // scalars can always be encoded
 	return s.name + ": " + strings.TrimSpace(string(text))

@@ -1,10 +1,12 @@
-// Package setupcmd implements the setup command, which writes the configuration of a node from an administrator's answers.
+// Package setupcmd implements the commands that write the configuration of a node.
 //
-//	address, HTTPS ─▶ provider, client ─▶ test sign-in ─▶ user claim ─▶ check ─▶ write
+//	setup:  address, HTTPS ─▶ provider, client ─▶ test sign-in ─▶ user claim ─▶ check ─▶ write
+//	invite: the first time, create secrets ─▶ check ─▶ write ─▶ restart; then record an invitation
+//	join:   preview ─▶ check clock, settings and ports ─▶ redeem ─▶ create secrets ─▶ check ─▶ write ─▶ start
 //
-// It owns the questions and the providers' recipes. It never opens a store, and never starts or stops a service. Until
-// the last step it changes no file but those of an automatic certificate. It then replaces each file atomically, the
-// configuration last.
+// It owns the questions and the providers' recipes. It never opens a store, and setup never starts or stops a service.
+// A command that fails before it writes leaves no files but those of an automatic certificate. Each file is replaced
+// atomically, the configuration last.
 package setupcmd
 
 import (

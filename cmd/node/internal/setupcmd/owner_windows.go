@@ -1,0 +1,3 @@
+package setupcmd
+
+func ownerOf(string) owner { return owner{} }

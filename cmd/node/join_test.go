@@ -1,0 +1,258 @@
+package main
+
+import (
+	"crypto/rand"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/cmd/internal/sharing"
+	"rollcall/cmd/serve"
+	"rollcall/cmd/settings"
+	"rollcall/internal/base/authority"
+	"rollcall/internal/invitation"
+	"rollcall/internal/secretsdir"
+	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/nodetest"
+)
+
+// machine is a folder and a loopback address for a node that runs from its configuration file alone.
+type machine struct {
+	member
+	t                 *testing.T
+	host, dir, config string
+	secrets           secretsdir.Dir
+}
+
+func newMachine(t *testing.T) *machine {
+	m := &machine{t: t, dir: t.TempDir()}
+	testkit.Loopback(t, "127.0.7.1")
+	m.host, _, _ = net.SplitHostPort(nodetest.GossipAddress("127.0.0.1:0"))
+	m.config, m.secrets = filepath.Join(m.dir, "rollcall.yaml"), secretsdir.Beside(filepath.Join(m.dir, "data"))
+	return m
+}
+
+// configure writes a single node's settings, followed by more.
+func (m *machine) configure(more string) {
+	saveIn(m.t, m.dir, "rollcall.yaml", fmt.Sprintf("data: %s/data\nlisten: %s:25080\nadmin-listen: %[2]s:25081\nfsync: false\ntenant: acme\ntoken-secret-file: %s\n%s",
+		m.dir, m.host, saveIn(m.t, m.dir, "secret", rand.Text()+rand.Text()), more))
+}
+
+func (m *machine) start() *member {
+	m.Node = &nodetest.Node{Admin: "http://" + m.host + ":25081"}
+	m.Process, m.Log = nodetest.Background(m.t, nodetest.Command(m.t, "serve", "--config", m.config))
+	nodetest.AwaitReady(m.t, m.Admin)
+	return &m.member
+}
+
+func (m *machine) invite(flags ...string) string {
+	return tool(m.t, append([]string{"invite", "--config", m.config, "--gossip-listen", m.host + ":25946", "--peer-listen", m.host + ":25947"}, flags...)...)
+}
+
+func (m *machine) join(invitation string, flags ...string) error {
+	return executeWithInput(m.t.Context(), invitation, m.t.Output(), append([]string{"join", "--config", m.config, "--address", m.host}, flags...)...)
+}
+
+// refuses checks that a join fails with the given cause, and leaves no file.
+func (m *machine) refuses(cause, invitation string, flags ...string) {
+	m.t.Helper()
+	wantParts(m.t, fmt.Sprint(m.join(invitation, flags...)), cause)
+	if left, _ := os.ReadDir(m.dir); len(left) > 0 {
+		m.t.Fatalf("%s: the join has left %v", cause, left)
+	}
+}
+
+// shared returns the shared settings, with the contents of the files that they name.
+func (m *machine) shared() (text string) {
+	all, err := settings.Load(new(serve.Flags), settings.Input{Flags: map[string]any{"config": m.config}})
+	testkit.Must(m.t, err)
+	for _, s := range all {
+		if sharing.Of(s.Name) == sharing.SharedFile && s.Value != "" {
+			s.Value, err = os.ReadFile(s.Value.(string))
+			testkit.Must(m.t, err)
+		}
+		if sharing.IsShared(s.Name) {
+			text += fmt.Sprintf("%s=%q\n", s.Name, s.Value)
+		}
+	}
+	return text
+}
+
+func (m *machine) awaitHealth(want string) {
+	m.t.Helper()
+	awaitText(m.t, func() string {
+		_, body := request(m.t, http.MethodGet, m.Admin+"/admin/v1/health", "", "")
+		return body
+	}, want)
+}
+
+func (m *machine) awaitRenewal() {
+	m.t.Helper()
+	testkit.Eventually(m.t, "the peer port has a renewed certificate", func() bool {
+		conn, err := tls.Dial("tcp", m.host+":25947", &tls.Config{InsecureSkipVerify: true, NextProtos: []string{invitation.Protocol}})
+		if err != nil {
+			return false
+		}
+		defer func() { _ = conn.Close() }()
+		return time.Until(conn.ConnectionState().PeerCertificates[0].NotAfter) > 364*24*time.Hour
+	})
+}
+
+func TestJoinOutlivesTheFirstMachine(t *testing.T) {
+	t.Parallel()
+	a, b, c := newMachine(t), newMachine(t), newMachine(t)
+	a.configure(`name: first
+feed-retention: 90m
+max-sockets-per-address: 2000000
+token-audience: ["a, b", "null", "x\u200cy: #z", !!str "${kept}"]
+admin-token-file: ` + saveIn(t, a.dir, "tokens", rand.Text()))
+	want := strings.Replace(a.shared(), `expect='\x00'`, `expect='\x01'`, 1)
+	tool(t, "keys", "create", "reception", "--scope", "read", "--admin", a.start().Admin)
+	first := a.invite()
+	wantParts(t, first, "Start or restart it", "Clients keep using", string(a.secrets))
+	b.refuses("has been restarted since", first)
+	a.Stop(t)
+	a.start()
+	testkit.Must(t, b.join(first))
+	a.Kill()
+	a.start()
+	c.refuses("has been used", first)
+	settled(t, &a.member, b.start())
+
+	a.Stop(t)
+	testkit.Must(t, os.RemoveAll(a.dir))
+	testkit.Await(t, func() error { return execute(t.Context(), io.Discard, "forget", "first", "--admin", b.Admin) })
+	b.Stop(t)
+	files, err := b.secrets.Shared()
+	testkit.Must(t, err)
+	testkit.Must(t, files.AddNode(authority.Holder{Cluster: "rollcall"}, time.Now().Add(-365*24*time.Hour-time.Minute)))
+	for name, content := range files { // its certificate has expired
+		saveIn(t, string(b.secrets), name, string(content))
+	}
+	b.start()
+	b.awaitRenewal()
+	testkit.Must(t, c.join(b.invite()))
+	settled(t, &b.member, c.start())
+	wantParts(t, tool(t, "keys", "list", "--admin", c.Admin), "reception")
+	if got := c.shared(); got != want {
+		t.Errorf("the third machine has\n%s\nwant\n%s", got, want)
+	}
+
+	testkit.Must(t, os.Remove(c.secrets.Path(secretsdir.AuthorityKey)))
+	b.awaitHealth(`(?s)"degraded".*cannot be renewed.*ca-key.pem`)
+	saveIn(t, string(c.secrets), secretsdir.AuthorityKey, string(files[secretsdir.AuthorityKey]))
+	b.awaitHealth(`"well"`)
+}
+
+func TestJoinNamesWhatIsWrongAndKeepsTheInvitation(t *testing.T) {
+	t.Parallel()
+	a, b, elsewhere := newMachine(t), newMachine(t), newMachine(t)
+	exits(t, 0, "", "certs", "--dir", a.dir, "web=presence.example.com")
+	a.configure(fmt.Sprintf("public-url: https://presence.example.com\ntls-cert: %s/web/node.pem\ntls-key: %[1]s/web/node-key.pem\n", a.dir))
+	line := a.invite()
+	a.start()
+	b.refuses("cut off or mistyped", line[:len(line)-9])
+	for cause, flags := range map[string][]string{
+		"has a configuration already":     {"--config", a.config},
+		"has data already":                {"--data", a.dir + "/data"},
+		"without a port":                  {"--address", b.host + ":25946"},
+		"--peer-listen: listen tcp":       {"--peer-listen", a.host + ":25947"},
+		"--listen: listen tcp":            {"--listen", a.host + ":25080"},
+		"--zone":                          {"--zone", "rack 1"},
+		`not valid for "n2.example.com"`:  {"--public-url", "n2.example.com"},
+		"dial tcp " + b.host + ":25947: ": {"--peer-listen", elsewhere.host + ":25947"},
+	} {
+		b.refuses(cause, line, flags...)
+	}
+	testkit.Must(t, os.Rename(a.dir+"/secret", a.dir+"/away"))
+	b.refuses("its --token-secret-file cannot be read", line)
+	saveIn(t, a.dir, "secret", "short")
+	b.refuses("needs a new invitation", a.invite())
+	testkit.Must(t, os.Rename(a.dir+"/away", a.dir+"/secret"))
+
+	testkit.Must(t, b.join(line))
+	settled(t, &a.member, b.start())
+	conn, err := tls.Dial("tcp", b.host+":25080", &tls.Config{InsecureSkipVerify: true})
+	testkit.Must(t, err)
+	defer func() { _ = conn.Close() }()
+	testkit.Must(t, conn.ConnectionState().PeerCertificates[0].VerifyHostname("presence.example.com"))
+}
+
+func TestJoinRefusesAMemberThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	files, err := secretsdir.NewCluster("rollcall", time.Now())
+	testkit.Must(t, err)
+	testkit.Must(t, files.AddNode(authority.Holder{Cluster: "rollcall"}, time.Now()))
+	pair, err := tls.X509KeyPair(files[secretsdir.Certificate], files[secretsdir.Key])
+	testkit.Must(t, err)
+	for _, one := range []struct {
+		cause  string
+		change func(*invitation.Offer)
+	}{
+		{"Turn on NTP", func(o *invitation.Offer) { o.Time = o.Time.Add(time.Minute) }},
+		{"Turn on NTP", func(o *invitation.Offer) { o.Time = o.Time.AddDate(-2, 0, 0) }},
+		{"install version 9.0.0", func(o *invitation.Offer) { o.Shared, o.Version = []string{"telepathy"}, "9.0.0" }},
+		{"a DNS name that leads to it alone", func(o *invitation.Offer) { o.ACME = true }},
+		{"n3 cannot be reached", func(o *invitation.Offer) {
+			o.Others = []invitation.Member{{Name: "n3", Ports: invitation.Ports{Gossip: o.Self.Gossip, Peer: m.host + ":25999"}}}
+		}},
+	} {
+		l, err := tls.Listen("tcp", m.host+":0", &tls.Config{Certificates: []tls.Certificate{pair}})
+		testkit.Must(t, err)
+		at := l.Addr().String()
+		s := invitation.Server{Ledger: invitation.Ledger(t.TempDir()), Offer: func() invitation.Offer {
+			o := invitation.Offer{Time: time.Now(), Self: invitation.Member{URL: "https://presence.example.com", Ports: invitation.Ports{Gossip: at, Peer: at}}}
+			one.change(&o)
+			return o
+		}}
+		go func() {
+			if conn, err := l.Accept(); err == nil {
+				s.Serve(t.Context(), conn)
+				_ = conn.Close()
+			}
+		}()
+		i, err := s.Ledger.Issue(at, pair.Leaf, time.Now(), time.Hour)
+		testkit.Must(t, err)
+		m.refuses(one.cause, i.String(), "--gossip-listen", m.host+":25946", "--peer-listen", m.host+":25947", "--public-url", "Presence.example.com")
+		testkit.Must(t, l.Close())
+	}
+}
+
+func TestJoinAClusterThatWasMadeByHand(t *testing.T) {
+	t.Parallel()
+	a, b := newMachine(t), newMachine(t)
+	exits(t, 0, "", "certs", "--dir", a.dir, "--cluster", "prod", "--valid", "48h", "n1")
+	a.configure(fmt.Sprintf("cluster: prod\ngossip-listen: %s:25946\npeer-listen: %[1]s:25947\nsecrets: %s/n1\n"+
+		"admin-tls-cert: %[2]s/n1/node.pem\nadmin-tls-key: %[2]s/n1/node-key.pem\n", a.host, a.dir))
+	testkit.Must(t, os.Rename(a.dir+"/ca-key.pem", a.dir+"/n1/ca-key.pem")) // that alone changes nothing
+	a.start()
+	a.awaitHealth("The node certificate of .* expires in")
+	for key, cause := range map[string]string{"": "installed by hand", a.dir + "/n1/node-key.pem": "is not the key of ca.pem"} {
+		wantParts(t, fmt.Sprint(execute(t.Context(), io.Discard, "invite", "--config", a.config, "--authority-key", key)), cause)
+	}
+	line := a.invite("--authority-key", a.dir+"/n1/ca-key.pem")
+	b.refuses("takes no invitations", line)
+	a.Stop(t)
+	a.start()
+	a.awaitRenewal()
+	testkit.Must(t, b.join(line))
+	settled(t, &a.member, b.start())
+	b.awaitHealth(`"well"`)
+
+	// A running node renews too.
+	old, err := os.ReadFile(a.dir + "/n1/node.pem")
+	testkit.Must(t, err)
+	saveIn(t, string(a.secrets), secretsdir.Certificate, string(old))
+	testkit.Eventually(t, "the file is renewed", func() bool {
+		leaf, err := a.secrets.Leaf()
+		return err == nil && time.Until(leaf.NotAfter) > 48*time.Hour
+	})
+}

@@ -1,0 +1,82 @@
+package serve
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"rollcall/cmd/internal/sharing"
+	"rollcall/cmd/settings"
+	"rollcall/internal/invitation"
+)
+
+// sharedSettings returns the shared settings that are in effect, except those that have their default.
+func (k *managedSecrets) sharedSettings() map[string]any {
+	l, shared := &k.main.live, map[string]any{}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.settings {
+		if sharing.IsShared(s.Name) && s.Source != settings.Default {
+			shared[s.Name] = s.Value
+		}
+	}
+	if k.main.dev {
+		shared["dev-key"] = k.flags.devKeyFile()
+	}
+	return shared
+}
+
+// offer describes the cluster to an invited machine.
+func (k *managedSecrets) offer() invitation.Offer {
+	s := k.flags
+	o := invitation.Offer{
+		Shared: slices.Sorted(maps.Keys(k.sharedSettings())), Time: time.Now(), Version: Build().Version, Cluster: s.Cluster,
+		Listen: s.Listen, AdminListen: s.AdminListen, PublicURL: s.PublicURL, ACME: s.ACME,
+		AdminTLS: s.AdminTLSCert != "" || s.adminUsesACME(), OneForBoth: s.AdminTLSCert == s.TLSCert,
+	}
+	if c := k.main.live.public.current.Load(); c != nil {
+		o.Certificate = c.Leaf.Raw
+	}
+	self, _ := k.main.node.Membership() // only a member has secrets
+	for _, p := range k.main.node.LiveMembers() {
+		m := invitation.Member{ID: p.ID, Name: p.Profile.Name, URL: p.URL, Ports: invitation.Ports{Gossip: p.Gossip, Peer: p.Addr}}
+		if p.ID == self.ID {
+			o.Self = m
+		} else {
+			o.Others = append(o.Others, m)
+		}
+	}
+	return o
+}
+
+// grant collects the secrets, the shared settings and the files that these name.
+func (k *managedSecrets) grant(claim invitation.Claim) (g invitation.Grant, err error) {
+	g.Settings, g.Files = map[string]any{}, map[string][]byte{}
+	paths := map[string]string{}
+	for name, value := range k.sharedSettings() {
+		switch duration, isDuration := value.(time.Duration); {
+		case sharing.Of(name) == sharing.SharedFile:
+			paths[name] = value.(string)
+		case isDuration:
+			g.Settings[name] = duration.String()
+		default:
+			g.Settings[name] = value
+		}
+	}
+	if l := &k.main.live; claim.Certificate {
+		l.mu.Lock()
+		paths["tls-cert"], paths["tls-key"] = l.public.files.cert, l.public.files.key
+		l.mu.Unlock()
+	}
+	for name, path := range paths {
+		if path == "" {
+			continue
+		}
+		if g.Files[name], err = readText(path); err != nil {
+			return g, fmt.Errorf("its --%s cannot be read: %w", name, err)
+		}
+	}
+	g.Secrets, err = k.dir.Shared()
+	return g, err
+}

@@ -1,0 +1,118 @@
+package invitation
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"time"
+)
+
+// Protocol is the name by which a new machine asks the peer port for a Server, in the TLS extension ALPN.
+const Protocol = "rollcall-join/1"
+
+const (
+	maxRequest   = 4 << 10
+	maxResponse  = 32 << 20
+	exchangeTime = 20 * time.Second
+)
+
+// Offer is what a new machine needs to check that it can join. It has no secrets.
+type Offer struct {
+	Time    time.Time `json:"time"`
+	Version string    `json:"version"`
+	Cluster string    `json:"cluster"`
+	Self    Member    `json:"self"`
+	Others  []Member  `json:"others"` // the live members
+	Shared  []string  `json:"shared"` // the names of the settings that the Grant will have
+
+	// The member's listeners, after which the new machine models its own.
+	Listen      string `json:"listen"`
+	AdminListen string `json:"adminListen"`
+	PublicURL   string `json:"publicUrl"`
+	ACME        bool   `json:"acme"`
+	AdminTLS    bool   `json:"adminTls"`
+	Certificate []byte `json:"certificate"` // the one of --tls-cert, in DER
+	OneForBoth  bool   `json:"oneForBoth"`  // the admin listener serves the same certificate as the public one
+}
+
+// Member is a member's name and addresses.
+type Member struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	URL  string `json:"url"`
+	Ports
+}
+
+// Claim is a new machine's request for the Grant.
+type Claim struct {
+	Name        string `json:"name"`
+	Certificate bool   `json:"certificate"` // it wants the member's certificate for clients, with the key
+	Ports
+}
+
+// Grant is what an invitation is redeemed for.
+type Grant struct {
+	Secrets  map[string][]byte `json:"secrets"`  // the files that all members have, by file name
+	Settings map[string]any    `json:"settings"` // by setting
+	Files    map[string][]byte `json:"files"`    // the contents of the files that settings name, by setting
+}
+
+// A connection carries one request and one response, both JSON.
+type request struct {
+	Ticket ticket `json:"ticket"`
+	Claim  *Claim `json:"claim"` // nil asks for the Offer
+}
+
+type response struct {
+	Error string `json:"error,omitempty"`
+	Offer Offer  `json:"offer,omitzero"`
+	Grant Grant  `json:"grant,omitzero"`
+}
+
+// Server is a member's side of a join.
+type Server struct {
+	Ledger Ledger
+	Offer  func() Offer
+	Grant  func(Claim) (Grant, error)
+	Log    *slog.Logger
+}
+
+// Serve answers one request on a TLS connection. The caller sets the deadline for the request, and closes conn.
+func (s *Server) Serve(ctx context.Context, conn net.Conn) {
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	var req request
+	if json.NewDecoder(io.LimitReader(conn, maxRequest)).Decode(&req) != nil {
+		return
+	}
+	var res response
+	err := s.Ledger.check(req.Ticket, time.Now())
+	switch {
+	case err != nil:
+	case req.Claim == nil:
+		res.Offer = s.Offer()
+	default:
+		_ = conn.SetDeadline(time.Now().Add(exchangeTime)) // fails only on a closed connection
+		if res.Grant, err = s.redeem(ctx, req); err == nil {
+			s.Log.Info("audit: an invitation was used", "name", req.Claim.Name, "peer", req.Claim.Peer, "remote", conn.RemoteAddr().String())
+		}
+	}
+	if err != nil {
+		res = response{Error: err.Error()}
+	}
+	_ = json.NewEncoder(conn).Encode(res) // the new machine reports a missing answer
+}
+
+// redeem uses the invitation up last, so that it stays open after any other failure.
+func (s *Server) redeem(ctx context.Context, req request) (Grant, error) {
+	if err := req.Claim.probe(ctx); err != nil {
+		return Grant{}, fmt.Errorf("it cannot reach the new machine. Open these ports to all members, or give another --address:\n%w", err)
+	}
+	grant, err := s.Grant(*req.Claim)
+	if err != nil {
+		return Grant{}, err
+	}
+	return grant, s.Ledger.use(req.Ticket)
+}

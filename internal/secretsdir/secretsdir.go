@@ -1,0 +1,191 @@
+// Package secretsdir owns the directory of secrets that rollcall invite and rollcall join create, and that the node
+// then manages by itself.
+//
+// Beyond the four files that every node needs, such a directory has the authority's key, the seeds and the open
+// invitations. Every member has that key, so none depends on another to invite or to renew, and all can be replaced.
+//
+// The package never contacts another node. After Create, each change replaces one file atomically and durably.
+package secretsdir
+
+import (
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"rollcall/internal/base/atomicfile"
+	"rollcall/internal/base/authority"
+	"rollcall/saved"
+)
+
+// The entries of a directory.
+const (
+	Authorities  = "ca.pem"
+	AuthorityKey = "ca-key.pem"
+	GossipKeys   = "gossip.keys"
+	Certificate  = "node.pem"
+	Key          = "node-key.pem"
+	SeedList     = "seeds"
+	Invitations  = "invitations" // a folder
+)
+
+const (
+	lifetime    = 365 * 24 * time.Hour // of a node's certificate
+	renewBefore = lifetime / 3
+)
+
+// Dir is the path of a directory of secrets.
+type Dir string
+
+// Beside returns the directory for a node with the given data directory. The packaged service can write there, its
+// backup and connector services cannot read there, and a restore or a reset of the data leaves it alone.
+func Beside(data string) Dir { return Dir(filepath.Clean(data) + ".secrets") }
+
+// Path returns the path of an entry.
+func (d Dir) Path(name string) string { return filepath.Join(string(d), name) }
+
+// Managed reports whether Create has made the directory. One that the operator has filled is never changed.
+func (d Dir) Managed() bool {
+	info, err := os.Stat(d.Path(Invitations))
+	return d != "" && err == nil && info.IsDir()
+}
+
+// Files holds the contents of files by name.
+type Files map[string][]byte
+
+// Read returns the named files as UTF-8.
+func (d Dir) Read(names ...string) (Files, error) {
+	files := Files{}
+	for _, name := range names {
+		text, err := os.ReadFile(d.Path(name))
+		if err != nil {
+			return nil, err
+		}
+		if files[name], err = saved.Text(text); err != nil {
+			return nil, fmt.Errorf("%s %w", d.Path(name), err)
+		}
+	}
+	return files, nil
+}
+
+// NewCluster returns the files that all members of a new cluster have.
+func NewCluster(cluster string, now time.Time) (Files, error) {
+	ca, err := authority.New(cluster, now)
+	if err != nil {
+		return nil, err
+	}
+	gossip := make([]byte, 32)
+	_, _ = rand.Read(gossip) // never fails
+	return Files{
+		Authorities: ca.PEM(), AuthorityKey: authority.KeyPEM(ca.Key), GossipKeys: []byte(base64.StdEncoding.EncodeToString(gossip) + "\n"),
+	}, nil
+}
+
+// Shared returns the files that all members have. It fails unless they can issue a certificate.
+func (d Dir) Shared() (Files, error) {
+	files, err := d.Read(Authorities, AuthorityKey, GossipKeys)
+	if err == nil {
+		_, err = files.Authority()
+	}
+	return files, err
+}
+
+// Authority returns the authority whose key is among the files.
+func (f Files) Authority() (authority.Authority, error) {
+	ca, err := authority.Parse(f[Authorities], f[AuthorityKey])
+	if err != nil {
+		return ca, fmt.Errorf("%s %w", AuthorityKey, err)
+	}
+	return ca, nil
+}
+
+// AddNode adds a new key and its certificate to the files that all members have.
+func (f Files) AddNode(h authority.Holder, now time.Time) (err error) {
+	key := authority.NewKey()
+	f[Key] = authority.KeyPEM(key)
+	f[Certificate], err = f.issue(h, key.Public(), now)
+	return err
+}
+
+// issue makes the certificate valid from the authority's beginning. A node whose clock has jumped ahead would otherwise
+// lock itself out by renewing.
+func (f Files) issue(h authority.Holder, key any, now time.Time) ([]byte, error) {
+	ca, err := f.Authority()
+	if err != nil {
+		return nil, err
+	}
+	return ca.Issue(h, key, ca.Certificate.NotBefore, now.Add(lifetime))
+}
+
+// Create makes the directory, which must not exist. It leaves nothing if it fails. Root may call it although the service
+// can write to the parent, because it follows no link out of that.
+func (d Dir) Create(files Files) error {
+	parent, err := os.OpenRoot(filepath.Dir(string(d)))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = parent.Close() }()
+	base := filepath.Base(string(d))
+	if err := parent.Mkdir(base, 0o700); err != nil {
+		return fmt.Errorf("creating %s: %w", d, err)
+	}
+	err = parent.Mkdir(filepath.Join(base, Invitations), 0o700)
+	for name, content := range files {
+		if err == nil {
+			err = createFile(parent, filepath.Join(base, name), content)
+		}
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("creating %s: %w", d, err), parent.RemoveAll(base))
+	}
+	return nil
+}
+
+func createFile(root *os.Root, name string, content []byte) error {
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// Leaf returns the node's certificate.
+func (d Dir) Leaf() (*x509.Certificate, error) {
+	files, err := d.Read(Certificate, Key)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair(files[Certificate], files[Key])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", d.Path(Certificate), err)
+	}
+	return pair.Leaf, nil
+}
+
+// Renew replaces the node's certificate in the last third of a year before it expires, or after that. The key stays, so
+// one file changes and open invitations remain valid. It reports a missing authority even if no renewal is due.
+func (d Dir) Renew(cluster string, now time.Time) error {
+	files, err := d.Shared()
+	if err != nil {
+		return err
+	}
+	old, err := d.Leaf()
+	if err != nil || old.NotAfter.Sub(now) > renewBefore {
+		return err
+	}
+	h := authority.Holder{Cluster: cluster, Name: old.Subject.CommonName, Hosts: old.DNSNames}
+	for _, ip := range old.IPAddresses {
+		h.Hosts = append(h.Hosts, ip.String())
+	}
+	renewed, err := files.issue(h, old.PublicKey, now)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(d.Path(Certificate), renewed)
+}

@@ -1,0 +1,68 @@
+package secretsdir
+
+import (
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"rollcall/internal/base/authority"
+	"rollcall/internal/testkit"
+)
+
+var born = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func newDir(t *testing.T) Dir {
+	files, err := NewCluster("prod", born)
+	testkit.Must(t, err)
+	other, err := authority.New("prod", born)
+	testkit.Must(t, err)
+	files[Authorities], files[SeedList] = append(other.PEM(), files[Authorities]...), Seeds{"old:1": ThisNode}.Text()
+	testkit.Must(t, files.AddNode(authority.Holder{Cluster: "prod", Name: "n1", Hosts: []string{"10.0.0.1", "n1.example"}}, born))
+	d := Beside(filepath.Join(t.TempDir(), "data"))
+	testkit.Must(t, d.Create(files))
+	return d
+}
+
+func TestRenewal(t *testing.T) {
+	for day, expires := range map[int]int{-400: 365, 240: 365, 250: 615, 1000: 1365} {
+		d, roots := newDir(t), x509.NewCertPool()
+		testkit.Must(t, d.Renew("prod", born.AddDate(0, 0, day)))
+		leaf, err := d.Leaf()
+		testkit.Must(t, err)
+		if !leaf.NotAfter.Equal(born.AddDate(0, 0, expires)) {
+			t.Errorf("on day %d it is valid until %s, want day %d", day, leaf.NotAfter, expires)
+		}
+		files, err := d.Shared()
+		testkit.Must(t, err)
+		roots.AppendCertsFromPEM(files[Authorities])
+		for _, host := range []string{"10.0.0.1", "n1.example"} { // on the first day, as if only this node's clock had jumped
+			_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: host, CurrentTime: born})
+			testkit.Must(t, err)
+		}
+	}
+}
+
+func TestSeedsFollowTheMembers(t *testing.T) {
+	d := newDir(t)
+	for _, step := range []struct {
+		name       string
+		live, want Seeds
+		forgotten  []string
+	}{
+		{"the node starts at another address", Seeds{"a:1": "A"}, Seeds{"a:1": "A"}, nil},
+		{"two join", Seeds{"a:1": "A", "b:1": "B", "c:1": "C"}, Seeds{"a:1": "A", "b:1": "B", "c:1": "C"}, nil},
+		{"they stop, and this node loses its data", Seeds{"a:1": "X"}, Seeds{"a:1": "X", "b:1": "B", "c:1": "C"}, nil},
+		{"one moves, and one is forgotten", Seeds{"a:1": "X", "d:1": "B"}, Seeds{"a:1": "X", "d:1": "B"}, []string{"A", "C"}},
+	} {
+		testkit.Must(t, d.UpdateSeeds(step.live, step.forgotten))
+		if got, _ := os.ReadFile(d.Path(SeedList)); string(got) != string(step.want.Text()) {
+			t.Errorf("%s:\n%s", step.name, got)
+		}
+	}
+	testkit.Must(t, os.Remove(d.Path(SeedList)))
+	if d.UpdateSeeds(Seeds{"a:1": "X"}, nil) == nil {
+		t.Error("a node that has lost its seeds has become its own only seed")
+	}
+}
