@@ -16,10 +16,11 @@ import (
 )
 
 var (
-	errVersion = errors.New("its memberlist version is incompatible")
-	errAddress = errors.New("its address is not a usable unicast address")
-	errName    = errors.New("its name does not match its description")
-	errPanic   = errors.New("its description made this node panic")
+	errVersion  = errors.New("its memberlist version is incompatible")
+	errAddress  = errors.New("its address is not a usable unicast address")
+	errName     = errors.New("its name does not match its description")
+	errStranger = errors.New("its data does not belong to this cluster")
+	errPanic    = errors.New("its description made this node panic")
 )
 
 // delegate implements memberlist's callbacks. Most of them run under memberlist's locks, so they must not block or call
@@ -59,7 +60,7 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 		return err
 	}
 	// Count this refusal here, because memberlist does not call NotifyAlive for the members of a refused list.
-	if errors.Is(refused, errDevelopment) {
+	if errors.Is(refused, errDevelopment) || errors.Is(refused, errStranger) {
 		d.refuse(last, refused)
 	}
 	return refused
@@ -87,12 +88,18 @@ func (d delegate) admit(n *memberlist.Node) (m topology.Member, err error) {
 	if err := d.g.checkMode(m); err != nil && n.Name != d.g.name {
 		return m, err
 	}
+	// The updates of a listed node are accepted, or it would stay in the list with its previous badge.
+	if refuse := d.g.config.Refuse; refuse != nil && !d.g.roster.listed(n.Name) {
+		if err := refuse(m); err != nil {
+			return m, fmt.Errorf("%w: %w", errStranger, err)
+		}
+	}
 	return m, d.g.roster.room(n.Name)
 }
 
 func reasonOf(err error) string {
 	switch {
-	case errors.Is(err, errCluster):
+	case errors.Is(err, errCluster), errors.Is(err, errStranger):
 		return reasonCluster
 	case errors.Is(err, errProtocol), errors.Is(err, errVersion):
 		return reasonProtocol

@@ -45,6 +45,11 @@ type Config struct {
 	SyncTime  func() time.Duration // returns the sync latency of this member's disk, for the others' SyncTimes; must not block
 	// Answers reports whether a member still answers on its data port. It must not block.
 	Answers func(id string) bool
+	// IsMember reports whether a node belongs to the cluster. One that does not is passed to Changed, but is neither
+	// counted nor in the Status. If IsMember is nil, all nodes belong. It must not block.
+	IsMember func(topology.Member) bool
+	// Refuse returns the reason why a node must be kept out of the gossip, or nil. It may be nil, and must not block.
+	Refuse func(topology.Member) error
 }
 
 // Gossip is this node's membership in the cluster and its view of the other members.
@@ -67,11 +72,12 @@ type Gossip struct {
 
 	expect      atomic.Int64 // the number of live members that Ready requires
 	joined      atomic.Bool
-	forgot      atomic.Bool            // an operator has made this node forget a member
-	lastJoin    atomic.Pointer[string] // the error of the last search for members; nil after a success
-	excluded    atomic.Pointer[error]  // why this node must leave the cluster; nil if it need not
-	dirty       chan struct{}          // signals that the member list may have changed
-	redescribed chan struct{}          // signals that this member's own description has changed
+	forgot      atomic.Bool              // an operator has made this node forget a member
+	lastJoin    atomic.Pointer[string]   // the error of the last search for members; nil after a success
+	excluded    atomic.Pointer[error]    // why this node must leave the cluster; nil if it need not
+	tried       atomic.Pointer[seedList] // the seeds of the last search; nil before the first has ended
+	dirty       chan struct{}            // signals that the member list may have changed
+	redescribed chan struct{}            // signals that this member's own description has changed
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -113,13 +119,9 @@ func start(c Config, t tuning) (*Gossip, error) {
 	return g, nil
 }
 
-func prepare(c Config, t tuning) (*Gossip, error) {
+func prepare(c Config, t tuning) (_ *Gossip, err error) {
 	if c.Log == nil || c.Registerer == nil || c.Now == nil || c.Changed == nil {
 		return nil, errors.New("gossip: Log, Registerer, Now and Changed are required")
-	}
-	meta, err := encode(c.Cluster, c.Self)
-	if err != nil {
-		return nil, err
 	}
 	g := &Gossip{
 		config: c, tuning: t, name: c.Self.Name(), started: c.Now(),
@@ -143,10 +145,14 @@ func prepare(c Config, t tuning) (*Gossip, error) {
 		}
 		profile.Keys = g.keys.fingerprints()
 	}
+	meta, err := encode(c.Cluster, c.Self, profile)
+	if err != nil {
+		return nil, err
+	}
 	g.warnings = ratelog.New(c.Log, c.Now)
 	g.panics = panics.New(c.Log, nil, c.Fatal)
 	g.roster = roster{
-		cluster: c.Cluster, now: c.Now, answers: c.Answers, meta: profile.appendTo(meta), peers: map[string]*record{},
+		cluster: c.Cluster, now: c.Now, answers: c.Answers, isMember: c.IsMember, meta: meta, peers: map[string]*record{},
 		self: Peer{Member: c.Self, Profile: profile, State: Alive, Since: c.Now()},
 	}
 	g.metrics = newMetrics(g)
@@ -371,13 +377,16 @@ type Status struct {
 	LastJoin string // the error of the last search for members; empty if it succeeded
 	Expect   int
 	Health   int // memberlist's health score: 0 is healthy, up to 7 if this node is slow to handle probes
+
+	SeedsTried bool // a search for members has ended
+	SeedsMet   bool // every seed is a live member; never true for dns: seeds, which may gain addresses
 }
 
 // Status returns this node's view of the members.
 func (g *Gossip) Status() Status {
 	return Status{
 		Addr: g.Addr(), Members: g.roster.known(), Seeds: slices.Clone(g.config.Join), Joined: g.joined.Load(),
-		LastJoin: g.joinError(), Expect: g.expected(), Health: g.health(),
+		LastJoin: g.joinError(), Expect: g.expected(), Health: g.health(), SeedsTried: g.tried.Load() != nil, SeedsMet: g.seedsMet(),
 	}
 }
 
@@ -442,7 +451,7 @@ func (g *Gossip) count(s State) (n int) {
 	return n
 }
 
-// alone reports whether this node is the only member in the list.
+// alone reports whether this node is the only one in the list.
 func (g *Gossip) alone() bool {
 	list, _ := g.roster.members()
 	return len(list) < 2

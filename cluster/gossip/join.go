@@ -41,7 +41,7 @@ func (g *Gossip) seek() {
 		now := g.config.Now()
 		paused := pauses.Check(now.Sub(begun))
 		if (paused || !now.Before(next)) && !g.leaving.Load() {
-			if paused || !g.joined.Load() || g.incomplete() {
+			if paused || !g.joined.Load() || g.incomplete() || g.tried.Load() == nil && len(g.seeds)+len(g.met) > 0 {
 				failures = g.search(paused, failures)
 				g.goAlone(begun)
 			} else {
@@ -71,7 +71,7 @@ func (g *Gossip) delay(failures int) time.Duration {
 // incomplete reports whether any known or expected member is missing.
 func (g *Gossip) incomplete() bool {
 	return len(g.roster.missing()) > 0 || g.count(Alive)+g.count(Suspect) < g.expected() ||
-		len(g.seeds)+len(g.met) > 0 && g.alone() || g.hasUnknownSeed()
+		len(g.seeds)+len(g.met) > 0 && g.withoutMembers() || g.hasUnknownSeed()
 }
 
 // hasUnknownSeed reports whether a seed's IP address belongs to no live member. Such a seed may be a node that has lost
@@ -87,12 +87,33 @@ func (g *Gossip) hasUnknownSeed() bool {
 	})
 }
 
+// withoutMembers reports whether no other member of this node's cluster is alive.
+func (g *Gossip) withoutMembers() bool { return g.count(Alive)+g.count(Suspect) < 2 }
+
+// seedList holds the addresses of the seeds.
+type seedList struct {
+	addrs    []netip.AddrPort
+	complete bool // all seeds were resolved
+}
+
+func (g *Gossip) seedsMet() bool {
+	tried, members := g.tried.Load(), g.roster.known()
+	if tried == nil || !tried.complete || slices.ContainsFunc(g.seeds, func(s seed) bool { return s.dns }) {
+		return len(g.seeds) == 0
+	}
+	return !slices.ContainsFunc(tried.addrs, func(at netip.AddrPort) bool {
+		return !slices.ContainsFunc(members, func(p Peer) bool { return p.live() && p.Gossip == at.String() })
+	})
+}
+
 // search contacts seeds and missing members. It returns the number of consecutive searches that have reached nobody.
 func (g *Gossip) search(paused bool, failures int) int {
 	ctx, cancel := context.WithTimeout(g.ctx, g.tuning.lastJoin)
 	defer cancel()
-	addrs, err := g.targets(ctx, paused)
+	seeds, err := g.tuning.lookup.resolve(ctx, g.seeds)
+	addrs := g.targets(slices.Clone(seeds), paused)
 	reached, failed := g.contact(addrs)
+	g.tried.Store(&seedList{seeds, err == nil})
 	err = errors.Join(err, failed)
 	g.metrics.joins.WithLabelValues("reached").Add(float64(reached))
 	switch {
@@ -128,9 +149,8 @@ func (g *Gossip) search(paused bool, failures int) int {
 
 // targets returns the addresses to contact: the seeds and the dead members, or a random sample if there are many. If
 // this process has just been paused, it includes the live members too.
-func (g *Gossip) targets(ctx context.Context, paused bool) ([]netip.AddrPort, error) {
-	addrs, err := g.tuning.lookup.resolve(ctx, g.seeds)
-	addrs = some(g.dice, addrs)
+func (g *Gossip) targets(seeds []netip.AddrPort, paused bool) []netip.AddrPort {
+	addrs := some(g.dice, seeds)
 	var others []netip.AddrPort
 	for _, p := range g.roster.known() {
 		at, bad := netip.ParseAddrPort(p.Gossip)
@@ -138,7 +158,7 @@ func (g *Gossip) targets(ctx context.Context, paused bool) ([]netip.AddrPort, er
 			others = append(others, at)
 		}
 	}
-	if !g.joined.Load() || g.alone() {
+	if !g.joined.Load() || g.withoutMembers() {
 		others = append(others, g.met...)
 	}
 	all := append(addrs, some(g.dice, others)...)
@@ -150,7 +170,7 @@ func (g *Gossip) targets(ctx context.Context, paused bool) ([]netip.AddrPort, er
 			kept = append(kept, a)
 		}
 	}
-	return kept, err
+	return kept
 }
 
 func some(dice *rand.Rand, addrs []netip.AddrPort) []netip.AddrPort {

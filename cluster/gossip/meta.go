@@ -18,7 +18,7 @@ import (
 
 // A member's description (memberlist's node metadata) is a format byte followed by fields. Each field is a tag, a
 // varint length and the value. Tags ascend, and unknown ones are skipped, so newer releases may add fields. Without the
-// Profile, the longest description takes 455 of the 512 bytes that memberlist allows.
+// Profile, the longest description takes 505 of the 512 bytes that memberlist allows.
 const (
 	metaFormat = 1
 
@@ -34,6 +34,7 @@ const (
 	tagName        = 10
 	tagVersion     = 11
 	tagKeys        = 12
+	tagBadge       = 13
 
 	flagLeaving     = 1
 	flagDevelopment = 2
@@ -45,6 +46,7 @@ const (
 	maxAddr    = 128
 	maxZone    = 32
 	maxURL     = 160
+	maxBadge   = 48
 
 	knownRoles = topology.Gateway | topology.Presence
 )
@@ -56,7 +58,7 @@ var (
 )
 
 // encode validates a member and returns its description.
-func encode(cluster string, m topology.Member) ([]byte, error) {
+func encode(cluster string, m topology.Member, p Profile) ([]byte, error) {
 	if err := errors.Join(validCluster(cluster), validMember(m)); err != nil {
 		return nil, err
 	}
@@ -69,7 +71,8 @@ func encode(cluster string, m topology.Member) ([]byte, error) {
 	b = appendNumber(b, tagRoles, uint64(m.Roles))
 	b = appendNumber(b, tagFlags, flagsOf(m))
 	b = appendNumber(b, tagProtocol, uint64(m.Protocol))
-	return appendText(b, tagURL, m.URL), nil
+	badge := appendText(nil, tagBadge, m.Badge)
+	return append(p.appendTo(appendText(b, tagURL, m.URL), memberlist.MetaMaxSize-len(badge)), badge...), nil
 }
 
 func flagsOf(m topology.Member) (flags uint64) {
@@ -184,6 +187,8 @@ func setField(m *topology.Member, cluster *string, tag byte, value []byte) error
 			return fmt.Errorf("%w: %d", errProtocol, number)
 		}
 		m.Protocol = uint32(number)
+	case tagBadge:
+		m.Badge = string(value)
 	case tagURL:
 		m.URL = string(value)
 	}
@@ -201,6 +206,8 @@ func validMember(m topology.Member) error {
 		return errors.New("gossip: a member needs an incarnation: the time of its start in milliseconds")
 	case m.Protocol == 0 || m.Protocol > 1<<31:
 		return errors.New("gossip: a member needs the version of the protocol between nodes")
+	case len(m.Badge) > maxBadge:
+		return fmt.Errorf("gossip: a member's badge has more than %d bytes", maxBadge)
 	case m.Roles&^knownRoles != 0:
 		return fmt.Errorf("gossip: there is no role %#x", m.Roles)
 	}
@@ -286,9 +293,9 @@ func ValidName(name string) bool { return name != "" && plain(name, MaxName) }
 
 // appendTo appends the profile to a member's description. It omits fields that do not fit, so that a member with very
 // long addresses can still join.
-func (p Profile) appendTo(meta []byte) []byte {
+func (p Profile) appendTo(meta []byte, room int) []byte {
 	for i, value := range []string{p.Name, p.Version, p.Keys} {
-		if longer := appendText(meta, tagName+byte(i), value); len(longer) <= memberlist.MetaMaxSize {
+		if longer := appendText(meta, tagName+byte(i), value); len(longer) <= room {
 			meta = longer
 		}
 	}

@@ -16,7 +16,7 @@ func TestDescriptionsRoundTrip(t *testing.T) {
 	largest := topology.Member{
 		ID: strings.Repeat("i", maxID), Incarnation: math.MaxUint64, Addr: strings.Repeat("h", maxAddr-6) + ":65535",
 		Zone: strings.Repeat("z", maxZone), Roles: knownRoles, Leaving: true, Protocol: 1 << 31,
-		URL: "https://" + strings.Repeat("u", maxURL-8),
+		URL: "https://" + strings.Repeat("u", maxURL-8), Badge: strings.Repeat("b", maxBadge),
 	}
 	for _, m := range []topology.Member{
 		testMember(1, 1),
@@ -26,7 +26,7 @@ func TestDescriptionsRoundTrip(t *testing.T) {
 		largest,
 	} {
 		cluster := strings.Repeat("c", maxCluster)
-		b, err := encode(cluster, m)
+		b, err := encode(cluster, m, Profile{Name: strings.Repeat("n", 40)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,19 +65,19 @@ func TestEncodeRefusesInvalidMembers(t *testing.T) {
 	} {
 		m := testMember(1, 1)
 		spoil(&m)
-		if _, err := encode("test", m); err == nil {
+		if _, err := encode("test", m, Profile{}); err == nil {
 			t.Errorf("%s: %+v was described", name, m)
 		}
 	}
 	for _, cluster := range []string{"", "A", "a b", strings.Repeat("c", maxCluster+1)} {
-		if _, err := encode(cluster, testMember(1, 1)); err == nil {
+		if _, err := encode(cluster, testMember(1, 1), Profile{}); err == nil {
 			t.Errorf("cluster %q was taken", cluster)
 		}
 	}
 }
 
 func TestDecodeRefusesInvalidDescriptions(t *testing.T) {
-	good, err := encode("test", testMember(1, 1))
+	good, err := encode("test", testMember(1, 1), Profile{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestDecodeRefusesInvalidDescriptions(t *testing.T) {
 
 func mustEncode(t testing.TB, cluster string, m topology.Member) []byte {
 	t.Helper()
-	b, err := encode(cluster, m)
+	b, err := encode(cluster, m, Profile{})
 	if err != nil {
 		t.Fatal(err)
 	}

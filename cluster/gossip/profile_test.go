@@ -15,7 +15,7 @@ import (
 
 func TestOversizedProfileDoesNotPreventJoining(t *testing.T) {
 	m := testMember(1, 1)
-	meta, err := encode("test", m)
+	meta, err := encode("test", m, Profile{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestOversizedProfileDoesNotPreventJoining(t *testing.T) {
 		{"\x1b[2J", "\xff", "a"}: {Keys: "a"},
 		{"one", strings.Repeat("v", memberlist.MetaMaxSize), "a"}: {Name: "one", Keys: "a"},
 	} {
-		b := sent.appendTo(slices.Clone(meta))
+		b := sent.appendTo(slices.Clone(meta), 512)
 		if got, err := decode("test", b); err != nil || got != m || profileOf(b) != want {
 			t.Errorf("%.20q: %+v, %q, %v", sent, got, profileOf(b), err)
 		}

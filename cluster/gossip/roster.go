@@ -61,6 +61,8 @@ type roster struct {
 	now     func() time.Time
 	answers func(id string) bool // Config.Answers; may be nil, and is called without mu held
 
+	isMember func(topology.Member) bool // Config.IsMember; likewise
+
 	mu    sync.Mutex
 	self  Peer
 	meta  []byte // the encoded description of self
@@ -102,11 +104,11 @@ func (r *roster) update(f func(*topology.Member)) error {
 	m := r.self.Member
 	f(&m)
 	m.ID, m.Incarnation = r.self.ID, r.self.Incarnation
-	meta, err := encode(r.cluster, m)
+	meta, err := encode(r.cluster, m, r.self.Profile)
 	if err != nil {
 		return err
 	}
-	r.self.Member, r.meta = m, r.self.Profile.appendTo(meta)
+	r.self.Member, r.meta = m, meta
 	return nil
 }
 
@@ -252,7 +254,7 @@ func (r *roster) forget() {
 // because a dead member may then drop out.
 func (r *roster) members() (list []topology.Member, after time.Duration) {
 	self := r.own().ID
-	for _, p := range r.known() {
+	for _, p := range r.all() {
 		left := r.heldFor(p.Name())
 		if left == 0 && r.contradicts(&p) {
 			left = askEvery
@@ -288,8 +290,20 @@ func (r *roster) own() topology.Member {
 	return r.self.Member
 }
 
-// known returns all members, sorted by id. For each id it picks the newest live process, or else the newest one.
+// known is like all, but returns only the members of this node's cluster.
 func (r *roster) known() []Peer {
+	return slices.DeleteFunc(r.all(), func(p Peer) bool { return r.isMember != nil && !r.isMember(p.Member) })
+}
+
+// listed reports whether the named process is known to be alive.
+func (r *roster) listed(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.peers[name] != nil && r.peers[name].live()
+}
+
+// all returns all nodes, sorted by id. For each id it picks the newest live process, or else the newest one.
+func (r *roster) all() []Peer {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.forget()

@@ -40,6 +40,7 @@ type Member struct {
 	SlowDisk    bool   // the member owns a shard only if the whole replica set has slow disks
 	Protocol    uint32 // the newest protocol version that the member speaks
 	URL         string // where clients reach the member; empty if it is not a gateway
+	Badge       string // says which cluster the member's data belongs to; set only in gossip's lists, and not by earlier releases
 }
 
 // Name returns the name of the member's process, which changes with every restart.

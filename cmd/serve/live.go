@@ -62,11 +62,11 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c node.Config) (err erro
 	}
 	l.renewer = c.Server.Renewer
 	l.adminTokens.Store(&tokens)
-	c.Name, c.Server.Settings, c.Server.Reload, c.Server.CheckSettings = s.name(), l.inForce, m.Reload, l.check
+	c.Name, c.Server.Settings, c.Server.Reload, c.Server.CheckSettings = s.name(), l.inForce, m.Reload, m.checkSettings
 	c.Server.RecentLog = m.log.recent.all
 	c.Server.AdminTokens = func() []string { return *l.adminTokens.Load() }
 	warnings := s.Warnings() // compute these first: the first commit rewrites the user-ids file that they compare with
-	c.Store.FirstUser = m.userIDs.usersStored
+	c.Store.FirstUser, c.UserIDs = m.userIDs.usersStored, s.userIDSettings()
 	if m.node, err = node.Start(ctx, c); err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c node.Config) (err erro
 	if m.node.HasUsers() {
 		m.userIDs.usersStored()
 	}
-	m.userIDs.save()
+	m.saveUserIDs()
 	background, stop := context.WithCancel(context.Background())
 	l.stop = stop
 	l.watching.Go(func() {
@@ -164,7 +164,7 @@ func (m *Main) reread(ctx context.Context, expectFile string) {
 	l := &m.live
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	m.userIDs.save()
+	m.saveUserIDs()
 	public, errPublic := m.renewed(&l.public, l.public.files)
 	admin, errAdmin := m.renewed(&l.admin, l.admin.files)
 	m.useCertificate(&l.public, public)

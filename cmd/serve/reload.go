@@ -36,8 +36,9 @@ func (m *Main) Reload(ctx context.Context) (admin.ReloadReport, error) {
 	return r, nil
 }
 
-// check returns the error with which the next start would fail, and changes nothing.
-func (l *live) check(ctx context.Context) error {
+// checkSettings returns the error with which the next start would fail, and changes nothing.
+func (m *Main) checkSettings(ctx context.Context) error {
+	l := &m.live
 	ctx, cancel := context.WithTimeout(ctx, reloadTime)
 	defer cancel()
 	l.mu.Lock()
@@ -45,7 +46,15 @@ func (l *live) check(ctx context.Context) error {
 	if l.settings == nil {
 		return nil
 	}
-	return load(l.input).Verify(ctx)
+	return m.verify(ctx, load(l.input))
+}
+
+// verify checks settings by themselves, and against those that the cluster has stored.
+func (m *Main) verify(ctx context.Context, next *Flags) error {
+	if err := next.Verify(ctx); err != nil {
+		return err
+	}
+	return m.node.CheckUserIDs(next.userIDSettings())
 }
 
 func (m *Main) reload(ctx context.Context) (r admin.ReloadReport, err error) {
@@ -54,7 +63,7 @@ func (m *Main) reload(ctx context.Context) (r admin.ReloadReport, err error) {
 		return r, errors.New("the node's settings were set by a program, so they cannot be reloaded")
 	}
 	next := load(l.input)
-	if err := next.Verify(ctx); err != nil {
+	if err := m.verify(ctx, next); err != nil {
 		return r, err
 	}
 	publicFiles, adminFiles := l.public.filesAfter(publicPair(next)), l.admin.filesAfter(adminPair(next))
@@ -76,6 +85,7 @@ func (m *Main) reload(ctx context.Context) (r admin.ReloadReport, err error) {
 	}
 	m.warn(next.Warnings())
 	if !m.dev && len(next.issuers()) > 0 {
+		m.node.UseUserIDs(next.userIDSettings())
 		m.userIDs.use(next.schemes())
 		m.userIDs.save()
 	}

@@ -156,7 +156,7 @@ func (s *Flags) ack() (int, error) {
 // Close ends the node gracefully.
 func (m *Main) Close() error {
 	m.live.close()
-	m.userIDs.save()
+	m.saveUserIDs()
 	return m.node.Close()
 }
 

@@ -29,6 +29,13 @@ func (s *Flags) schemes() (all userids.Schemes) {
 	return all
 }
 
+// userIDSettings returns what the node compares with its cluster's schemes.
+func (s *Flags) userIDSettings() userids.Settings {
+	used, _ := s.storedSchemes() // checkUserIDs reports the error
+	next := s.schemes()
+	return userids.Settings{Schemes: next, Accepted: s.AcceptUserIDs == next.Fingerprint(), Used: used}
+}
+
 // storedSchemes returns the schemes recorded in the data directory, even if it is about to be reset. It returns none if
 // the process lacks permission to read them.
 func (s *Flags) storedSchemes() (userids.Schemes, error) {
@@ -97,8 +104,9 @@ func (s *Flags) userIDWarnings() (warnings []string) {
 // userIDFile records the current schemes in the data directory. A new node writes the file only after its first user is
 // stored, so that an operator can try out settings until a token is accepted.
 type userIDFile struct {
-	dir string
-	log *slog.Logger
+	dir     string
+	log     *slog.Logger
+	gateway bool // the node stores no users
 
 	mu      sync.Mutex
 	known   userids.Schemes // the schemes to save, including those of removed issuers
@@ -111,7 +119,7 @@ type userIDFile struct {
 // other members or from their devices.
 func (s *Flags) newUserIDFile(log *slog.Logger) *userIDFile {
 	stored, err := userids.Read(s.Data)
-	f := &userIDFile{dir: s.Data, log: log, known: stored, due: stored != nil || err != nil || !s.hasRole(topology.Presence)}
+	f := &userIDFile{dir: s.Data, log: log, known: stored, due: stored != nil || err != nil, gateway: !s.hasRole(topology.Presence)}
 	f.use(s.schemes())
 	return f
 }
@@ -135,6 +143,14 @@ func (f *userIDFile) usersStored() {
 	f.due = true
 	f.mu.Unlock()
 	f.save()
+}
+
+// saveUserIDs writes the file if it is due. For a pure gateway that is as soon as its cluster has accepted it.
+func (m *Main) saveUserIDs() {
+	if m.userIDs.gateway && m.node.Accepted() {
+		m.userIDs.usersStored()
+	}
+	m.userIDs.save()
 }
 
 // save writes the file if it is due and its contents have changed. The store must be open.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/internal/admin/health"
 	"rollcall/internal/admin/roster"
+	"rollcall/internal/base/lineage"
 	"rollcall/internal/base/release"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -28,7 +30,8 @@ import (
 // ClusterReport is the response to GET /admin/v1/cluster. It shows the cluster as one node sees it, and is not an
 // atomic snapshot.
 type ClusterReport struct {
-	Cluster   string         `json:"cluster,omitempty"` // empty for a standalone node
+	Cluster   string         `json:"cluster,omitempty"`  // empty for a standalone node
+	Identity  string         `json:"identity,omitempty"` // of the cluster; empty until the node has founded or joined one
 	Self      string         `json:"self"`
 	Epoch     uint64         `json:"epoch"`     // counts changes of this node's shard table; may differ between nodes
 	TableHash string         `json:"tableHash"` // equal on nodes that have the same shard assignment
@@ -178,6 +181,9 @@ type Member struct {
 	Copies  func() replication.Status // returns the state of replication
 	Roster  *roster.Roster
 	Joined  func() error // returns the reason why the node has not finished joining, or nil
+
+	Identity func() lineage.Identity
+	Vet      func(ctx context.Context, application []byte) ([]byte, error) // answers VetTopic
 }
 
 type clusterView struct {
@@ -240,6 +246,9 @@ func (v *clusterView) gossiped() *ClusterReport {
 			Endpoints: i.Endpoints, Publishers: i.Publishers, Registrations: i.Registrations,
 			Digests: i.Digests, Differences: i.Differences,
 		},
+	}
+	if own := v.Identity(); own.Filled {
+		r.Identity = own.ID.String()
 	}
 	membership := v.Gossip()
 	if membership == nil {

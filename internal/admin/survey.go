@@ -25,6 +25,9 @@ const (
 	maxSurveyAnswer = 2 << 20
 )
 
+// VetTopic is the question with which a node asks a member to accept it into the cluster.
+const VetTopic = "vet"
+
 var errOlderRelease = messages.ErrOldMember.With("it is of an older release")
 
 // localNode answers surveys about this node.
@@ -40,6 +43,7 @@ type localNode struct {
 // other, so topic names and JSON fields must not change.
 func surveyTopics(l *localNode, p *purger, h *healthRoutes, diagnose func(context.Context, int) (Diagnosis, error)) map[string]surveyTopic {
 	return map[string]surveyTopic{
+		VetTopic:      h.view.Vet,
 		"top":         topic(l.localTop),
 		"health":      topic(h.localHealth),
 		"forget":      topic(h.view.localForget),

@@ -13,6 +13,7 @@ import (
 	"rollcall/internal/replicated/company"
 	"rollcall/internal/replicated/connectorstore"
 	"rollcall/internal/replicated/cookiekeys"
+	"rollcall/internal/replicated/idrules"
 	"rollcall/internal/replicated/names"
 	"rollcall/internal/replicated/oldnodes"
 	"rollcall/internal/replicated/policy"
@@ -33,6 +34,7 @@ type Data struct {
 	Connectors  *connectorstore.Store
 	Companies   *company.Companies
 	Names       *names.Names
+	IDRules     *idrules.Rules
 	History     *clusterhistory.Service
 }
 
@@ -97,6 +99,9 @@ func (d *Data) load(c Config, now func() time.Time) (err error) {
 	}
 	if d.Names, err = names.Load(d.Table); err != nil {
 		return fmt.Errorf("load the names of tenants and users: %w", err)
+	}
+	if d.IDRules, err = idrules.Load(d.Table); err != nil {
+		return fmt.Errorf("load the settings that decide users' ids: %w", err)
 	}
 	if d.CookieKeys, err = cookiekeys.Load(d.Table, now); err != nil {
 		return fmt.Errorf("load the keys of the page's cookies: %w", err)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -20,6 +21,7 @@ import (
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/directory/source/scim"
 	"rollcall/internal/node/membergate"
+	"rollcall/internal/node/vetting"
 	"rollcall/persistence"
 	"rollcall/persistence/history"
 	"rollcall/replication"
@@ -55,6 +57,7 @@ type membership struct {
 	peers     *peers.Peers
 	gossip    *gossip.Gossip
 	admission *membergate.Gate
+	identity  *vetting.Keeper
 
 	credentials *peers.Credentials // nil if traffic between nodes is not encrypted
 }
@@ -127,7 +130,7 @@ func (n *Node) join(c *Config) error {
 	if c.Cluster == nil {
 		return nil
 	}
-	m := &membership{name: c.Cluster.Name, admission: membergate.New(n.panics, c.Log, n.self.ID, c.Now)}
+	m := &membership{name: c.Cluster.Name, identity: n.identity, admission: membergate.New(n.panics, c.Log, n.self.ID, c.Now)}
 	n.cluster = m
 	var err error
 	if m.peers, err = n.openPeers(c); err != nil {
@@ -136,14 +139,16 @@ func (n *Node) join(c *Config) error {
 	n.self.Addr = m.peers.Addr()
 	n.actors.Cluster().Connect(m.peers)
 	m.admission.Start(membergate.Hooks{
-		Connect: n.setPeers, Reached: m.peers.HasMet, ClockKnown: n.clock.Knows, ClockRight: n.clockGuard.Fits, Admit: n.admit,
+		Screen: n.identity.Screen, Connect: n.setPeers, Reached: m.peers.HasMet, ClockKnown: n.clock.Knows, ClockRight: n.clockGuard.Fits, Admit: n.admit,
 	})
 	keys := ""
 	if c.Cluster.Secrets != "" {
 		keys = filepath.Join(c.Cluster.Secrets, "gossip.keys")
 	}
+	self := n.identity.Self()
+	self.Addr = n.self.Addr
 	m.gossip, err = gossip.Start(gossip.Config{
-		Self: n.self, Cluster: c.Cluster.Name, Bind: c.Cluster.Gossip, Keys: keys,
+		Self: self, IsMember: n.identity.IsMember, Refuse: n.identity.Refuse, Cluster: c.Cluster.Name, Bind: c.Cluster.Gossip, Keys: keys,
 		Name: c.Name, Version: c.Build.Version, Advertise: c.Cluster.GossipAdvertise,
 		Join: c.Cluster.Join, Expect: c.Cluster.Expect, Met: c.Cluster.Met, MetFile: MetFile(c.Store.Dir),
 		Log: c.Log, Registerer: n.registry, Now: c.Now, Changed: m.admission.Changed, Fatal: c.Fatal,
@@ -179,6 +184,7 @@ func (m *membership) observeSecrets(r prometheus.Registerer) {
 
 // admit makes the admitted members the ones that this node works with.
 func (n *Node) admit(list []topology.Member) {
+	n.identity.Started()
 	n.store.SetOlderReplicas(slices.ContainsFunc(list, func(m topology.Member) bool { return m.Protocol < cluster.DirectoryProtocol }))
 	n.actors.Cluster().SetMembers(list)
 	select {
@@ -196,7 +202,6 @@ func (n *Node) openRoster(c *Config) {
 		return
 	}
 	n.roster = roster.Open(filepath.Join(c.Store.Dir, "roster"), c.Log)
-	clusterdata.Of(n.actors).Table.UseRoster(n.roster)
 }
 
 // openDirectory loads the tenants' directories. In development mode they are on unless they were turned off.
@@ -324,10 +329,7 @@ func (m *membership) ready() error {
 	if m.gossip == nil {
 		return errors.New("the node has not joined its cluster")
 	}
-	if err := m.gossip.Ready(); err != nil {
-		return err
-	}
-	return m.admission.Ready()
+	return cmp.Or(m.identity.Ready(), m.gossip.Ready(), m.admission.Ready())
 }
 
 // Membership holds the identity and the addresses of a cluster member.

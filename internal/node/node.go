@@ -52,9 +52,11 @@ import (
 	"rollcall/internal/directory/source/ldapsync"
 	"rollcall/internal/node/agentdownload"
 	"rollcall/internal/node/guard"
+	"rollcall/internal/node/vetting"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/policy"
 	"rollcall/internal/signin"
+	"rollcall/internal/userids"
 	"rollcall/panics"
 	"rollcall/persistence"
 	"rollcall/replication"
@@ -87,6 +89,7 @@ type Config struct {
 	DirectoryOn bool             // turns on the only tenant's directory, unless it has been turned off
 	LDAP        *ldapsync.Config // the server from which the directory is filled; may be nil
 
+	UserIDs       userids.Settings
 	DefaultPolicy policy.Defaults
 	StoreNames    bool // see front.Config
 
@@ -160,6 +163,8 @@ type Node struct {
 	once  sync.Once
 	err   error // the result of Close
 
+	identity       *vetting.Keeper
+	userIDs        atomic.Pointer[userids.Settings]
 	roster         *roster.Roster
 	membersChanged chan struct{} // capacity 1; signals that the admitted members have changed
 
@@ -294,6 +299,7 @@ func (n *Node) newAdmin(c *Config) *admin.API {
 	m := admin.Member{
 		ID: n.self.ID, Profile: gossip.Profile{Name: c.Name, Version: c.Build.Version},
 		Gossip: n.gossip.Load, Copies: n.replicator.Status, Joined: n.joined, Roster: n.roster,
+		Identity: n.identity.Identity, Vet: n.identity.Answer,
 	}
 	if c.Cluster != nil {
 		m.Cluster, m.Peers = c.Cluster.Name, func() []peers.Status { return n.cluster.peers.Status() }
@@ -329,7 +335,10 @@ func (n *Node) open(c *Config) (err error) {
 	if n.lastBackup, err = admin.LoadLastBackup(clusterdata.Of(n.actors).Table, c.Now, n.registry); err != nil {
 		return err
 	}
-	return n.openDirectory(c)
+	if err := n.openDirectory(c); err != nil {
+		return err
+	}
+	return n.openIdentity(c)
 }
 
 func devVerifier(ctx context.Context, c *Config) (*auth.Verifier, error) {

@@ -38,6 +38,11 @@ func (n *Node) startTasks(ctx context.Context, c *Config) {
 		defer n.panics.One("the default policy")
 		clusterdata.Of(n.actors).Policies.StoreDefaults(ctx)
 	})
+	n.wg.Go(func() {
+		defer n.panics.All("the cluster's identity")
+		n.identity.Run(ctx)
+	})
+	n.wg.Go(func() { n.recordUserIDs(ctx) })
 	n.wg.Go(func() { n.noteErasures(ctx) })
 	n.wg.Go(func() { n.refreshKeys(ctx) })
 	n.wg.Go(func() {

@@ -30,6 +30,7 @@ func meet(t *testing.T, f func(m *meeting)) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &meeting{Gate: New(nil, slog.New(slog.DiscardHandler), "n1", time.Now), met: map[string]bool{}}
 		m.Start(Hooks{
+			Screen:  func(list []topology.Member) (_, _ []topology.Member) { return list, list },
 			Connect: func([]topology.Member) { m.known++ },
 			Reached: func(id string) bool {
 				m.mu.Lock()

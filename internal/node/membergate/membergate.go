@@ -62,6 +62,9 @@ func New(p *panics.Log, log *slog.Logger, self string, now func() time.Time) *Ga
 
 // Hooks connect a Gate to the other parts of the node.
 type Hooks struct {
+	// Screen returns the nodes to connect to, and the members among them. It returns no members while this node must wait.
+	Screen func([]topology.Member) (connect, members []topology.Member)
+
 	Connect    func([]topology.Member) // opens connections to the members that gossip reports
 	Reached    func(id string) bool    // reports whether a connection to the member has ever succeeded
 	ClockKnown func(id string) bool    // reports whether the member has sent its time
@@ -128,11 +131,15 @@ func (g *Gate) run(ctx context.Context, c Hooks) {
 		if len(list) == 0 {
 			continue
 		}
-		if !slices.Equal(list, known) {
-			c.Connect(list)
-			known = list
+		connect, members := c.Screen(list)
+		if !slices.Equal(connect, known) {
+			c.Connect(connect)
+			known = connect
 		}
-		if admitted, ok := g.admit(list, &c); ok {
+		if len(members) == 0 {
+			continue
+		}
+		if admitted, ok := g.admit(members, &c); ok {
 			c.Admit(admitted)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"rollcall/internal/base/lineage"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/persistence/internal/datadir"
@@ -293,6 +294,9 @@ func (r *restore) run() error {
 
 // settle syncs the finished store and moves it into place. The identity file, which makes it valid, moves last.
 func (r *restore) settle() error {
+	if err := lineage.AfterRestore(r.cfg.Dir, len(r.previous) > 0, r.cfg.Now()).Write(r.dir()); err != nil {
+		return err
+	}
 	if err := datadir.SyncAll(r.dir()); err != nil {
 		return err
 	}

@@ -1,0 +1,103 @@
+// Package lineage describes which cluster a data directory belongs to.
+//
+// It owns the file "cluster" in that directory, the form in which gossip carries an identity, and the rules that compare
+// two identities. It never contacts a node or reads a clock. A write of the file is atomic and durable.
+package lineage
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+)
+
+// ID is the random number that names a cluster.
+type ID uint64
+
+// Unnamed stands for the cluster of a node or directory whose release has no identities.
+const Unnamed ID = 1
+
+func (id ID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
+
+// Identity is what a node knows of the cluster that its data belongs to. Times are in Unix milliseconds.
+type Identity struct {
+	ID        ID    `json:"id,string"` // 0 until the node has founded a cluster or been accepted by one
+	Founded   int64 `json:"founded,omitempty"`
+	Inherited bool  `json:"inherited,omitempty"` // the cluster is older than its identity, which it gained in an upgrade
+
+	// Final means that the cluster merges with no other. Until then it may be one of several groups of nodes that have
+	// started together and not met yet.
+	Final bool `json:"final,omitempty"`
+	// Filled means that this node is a member: it has founded the cluster, or a member has checked and filled it.
+	Filled bool `json:"filled,omitempty"`
+
+	Restored int64 `json:"restored,omitempty"`        // when the data was restored from a backup
+	Replaced ID    `json:"replaced,omitempty,string"` // the cluster whose directory that restore has replaced
+}
+
+// Established reports whether the cluster is known to be more than a group of new nodes.
+func (a Identity) Established() bool { return a.Final || a.Inherited }
+
+// Replaces reports whether a comes from a restore that has replaced a directory of b's cluster.
+func (a Identity) Replaces(b Identity) bool {
+	return a.Replaced != 0 && (a.Replaced == b.ID || a.Replaced == Unnamed && b.Inherited && !b.Final)
+}
+
+// Supersedes reports whether a comes from a restore that the data of b would undo. started is when b's process started.
+//
+// To go back in time, an operator stops all nodes. So if a member has kept running, a restored directory that has not
+// served yet is meant to bring lost data back into that cluster.
+func (a Identity) Supersedes(b Identity, started int64) bool {
+	if a.Restored == 0 || b.ID == 0 || b.ID == a.ID {
+		return false
+	}
+	older, recovery := b.Inherited || b.Founded < a.Restored, a.ID == 0 && started < a.Restored
+	return a.Replaces(b) || older && !recovery
+}
+
+// Compare orders identities by precedence. When two groups of nodes merge, they keep the identity that comes first.
+func Compare(a, b Identity) int {
+	return cmp.Or(
+		cmp.Compare(b.flags()&(flagFinal|flagInherited), a.flags()&(flagFinal|flagInherited)),
+		cmp.Compare(b.Restored, a.Restored), cmp.Compare(a.Founded, b.Founded), cmp.Compare(a.ID, b.ID),
+	)
+}
+
+// A badge is a byte of flags, followed by four big-endian numbers. Later releases may append to it.
+const (
+	flagFilled = 1 << iota
+	flagInherited
+	flagFinal
+
+	badgeSize = 1 + 4*8
+)
+
+func (a Identity) flags() (flags byte) {
+	for bit, set := range []bool{a.Filled, a.Inherited, a.Final} {
+		if set {
+			flags |= 1 << bit
+		}
+	}
+	return flags
+}
+
+// Badge returns the identity in the form that gossip carries.
+func (a Identity) Badge() string {
+	b := []byte{a.flags()}
+	for _, n := range []uint64{uint64(a.ID), uint64(a.Founded), uint64(a.Restored), uint64(a.Replaced)} {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	return string(b)
+}
+
+// FromBadge is the inverse of Badge. A node without a badge runs an earlier release, and is a member of Unnamed.
+func FromBadge(badge string) Identity {
+	if len(badge) < badgeSize {
+		return Identity{ID: Unnamed, Inherited: true, Filled: true}
+	}
+	b := []byte(badge)
+	number := func(i int) uint64 { return binary.BigEndian.Uint64(b[1+8*i:]) }
+	return Identity{
+		ID: ID(number(0)), Founded: int64(number(1)), Restored: int64(number(2)), Replaced: ID(number(3)),
+		Filled: b[0]&flagFilled != 0, Inherited: b[0]&flagInherited != 0, Final: b[0]&flagFinal != 0,
+	}
+}

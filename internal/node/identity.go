@@ -1,0 +1,129 @@
+package node
+
+import (
+	"context"
+	"net/netip"
+
+	"rollcall/cluster/topology"
+	"rollcall/internal/admin"
+	"rollcall/internal/admin/roster"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/node/vetting"
+	"rollcall/internal/replicated/cookiekeys"
+	"rollcall/internal/replicated/idrules"
+	"rollcall/internal/replicated/policy"
+	"rollcall/internal/userids"
+	"rollcall/messages"
+)
+
+// openIdentity reads which cluster the data belongs to. It fails if the node's settings contradict that cluster's.
+func (n *Node) openIdentity(c *Config) error {
+	if err := n.CheckUserIDs(c.UserIDs); err != nil {
+		return err
+	}
+	n.UseUserIDs(c.UserIDs)
+	host := &identityHost{node: n}
+	v := vetting.Config{Host: host, Self: n.self, Dir: c.Store.Dir, Log: c.Log, Now: c.Now}
+	if c.Cluster != nil {
+		host.met = c.Cluster.Met
+		v.HasSeeds, v.Seeks = len(c.Cluster.Join) > 0, len(c.Cluster.Join)+len(c.Cluster.Met) > 0
+		// Both files came with one release, so a directory that lacks only the roster was never in a cluster.
+		v.NoRoster = len(n.roster.Members()) == 0 && (len(c.UserIDs.Used) == 0 || len(c.Cluster.Met) > 0)
+	}
+	n.identity = vetting.Open(v)
+	if c.Cluster != nil {
+		clusterdata.Of(n.actors).Table.UseRoster(vettedRoster{n.roster, n.identity})
+	}
+	n.conditions.Watch(n.identity.Conditions)
+	n.conditions.Watch(n.userIDConditions)
+	return nil
+}
+
+// vettedRoster keeps the table from being ready while the node waits for the rows of the cluster that it has found.
+type vettedRoster struct {
+	*roster.Roster
+	identity *vetting.Keeper
+}
+
+func (r vettedRoster) Known() bool { return r.Roster.Known() && !r.identity.Yielding() }
+
+// Accepted reports whether the node has founded its cluster, or has been checked and filled by a member.
+func (n *Node) Accepted() bool { return n.identity.Identity().Filled }
+
+// identityHost implements vetting.Host.
+type identityHost struct {
+	node *Node
+	met  []netip.AddrPort
+}
+
+func (h *identityHost) Roster() (ids []string) {
+	record := h.node.roster.Record()
+	for _, e := range record.Entries {
+		ids = append(ids, e.ID)
+	}
+	for _, f := range record.Forgotten {
+		ids = append(ids, f.ID)
+	}
+	return ids
+}
+
+func (h *identityHost) HasData() bool {
+	sums := clusterdata.Of(h.node.actors).Table.Sums()
+	for _, automatic := range []rune{policy.DefaultPrefix, cookiekeys.Prefix, idrules.Prefix} {
+		delete(sums, string(automatic))
+	}
+	return len(sums) > 0 || h.node.HasUsers()
+}
+
+func (h *identityHost) Search() vetting.Search {
+	g := h.node.gossip.Load()
+	if g == nil {
+		return vetting.Search{}
+	}
+	status := g.Status()
+	s := vetting.Search{Tried: status.SeedsTried, Whole: status.SeedsMet && len(h.node.roster.Absent()) == 0, Addr: status.Addr}
+	for _, p := range status.Members {
+		s.Addresses = append(s.Addresses, p.Gossip)
+	}
+	for _, at := range h.met {
+		s.Addresses = append(s.Addresses, at.String())
+	}
+	return s
+}
+
+func (h *identityHost) Stores() (ids []string) {
+	for _, m := range h.node.actors.Table().Members {
+		if m.Roles&topology.Presence != 0 {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+func (h *identityHost) UserIDs() userids.Settings { return *h.node.userIDs.Load() }
+
+func (h *identityHost) CheckUserIDs(s userids.Settings) error {
+	stored := clusterdata.Of(h.node.actors).IDRules.Schemes()
+	if len(stored) == 0 && h.node.userIDsBind() { // this node is about to store its own
+		stored = h.UserIDs().Schemes
+	}
+	return s.Check(stored)
+}
+
+func (h *identityHost) Reached(id string) bool { return h.node.cluster.peers.HasMet(id) }
+
+func (h *identityHost) Ask(ctx context.Context, id string, question []byte) ([]byte, error) {
+	reply, err := h.node.actors.Cluster().RequestNode(ctx, id, &messages.Survey{Topic: admin.VetTopic, Question: question})
+	answer, _ := reply.(*messages.SurveyAnswer)
+	return answer.GetAnswer(), err
+}
+
+func (h *identityHost) Fill(ctx context.Context, from topology.Member) error {
+	return clusterdata.Of(h.node.actors).Table.Fill(ctx, from)
+}
+
+func (h *identityHost) Announce(self topology.Member) {
+	if g := h.node.gossip.Load(); g != nil {
+		g.Update(func(m *topology.Member) { m.Badge, m.Roles = self.Badge, self.Roles })
+	}
+}

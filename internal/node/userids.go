@@ -1,0 +1,57 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"rollcall/cluster/topology"
+	"rollcall/internal/base/condition"
+	"rollcall/internal/base/pause"
+	"rollcall/internal/clusterdata"
+	"rollcall/internal/replicated"
+	"rollcall/internal/userids"
+)
+
+// recordEvery is the interval at which a node looks whether it has to store its settings for user ids.
+const recordEvery = 250 * time.Millisecond
+
+// CheckUserIDs returns an error if this node may not use the given settings, because they contradict the cluster's.
+func (n *Node) CheckUserIDs(s userids.Settings) error {
+	if err := s.Check(clusterdata.Of(n.actors).IDRules.Schemes()); err != nil {
+		return fmt.Errorf("%w. %s", err, s.Remedy())
+	}
+	return nil
+}
+
+// UseUserIDs tells the node which settings decide its users' ids from now on.
+func (n *Node) UseUserIDs(s userids.Settings) { n.userIDs.Store(&s) }
+
+// userIDsBind reports whether the cluster has users. Until then an operator may try out settings.
+func (n *Node) userIDsBind() bool {
+	if n.self.Roles&topology.Presence == 0 && n.identity.Identity().Established() {
+		return true // a pure gateway stores no users
+	}
+	return n.HasUsers() || len(clusterdata.Of(n.actors).IDRules.Schemes()) > 0
+}
+
+// recordUserIDs stores the node's settings as the cluster's, once after the start and after each reload.
+func (n *Node) recordUserIDs(ctx context.Context) {
+	defer n.panics.One("the settings that decide users' ids")
+	for recorded := (*userids.Settings)(nil); pause.For(ctx, recordEvery) == nil; {
+		own := n.userIDs.Load()
+		if own != recorded && len(own.Schemes) > 0 && n.userIDsBind() && replicated.InForce(clusterdata.Of(n.actors).IDRules.Record(ctx, *own)) {
+			recorded = own
+		}
+	}
+}
+
+// userIDConditions reports a member whose settings contradict the cluster's, as while they are changed node by node.
+func (n *Node) userIDConditions() []condition.Result {
+	part, own := condition.Part{Check: "configuration", Subject: "user ids"}, n.userIDs.Load()
+	if wrong := clusterdata.Of(n.actors).IDRules.Schemes().Contradicted(own.Schemes); len(wrong) > 0 {
+		return []condition.Result{part.Failing(own.Remedy(),
+			"The settings %v give users other ids than the cluster's %v, so their revocations and blocks do not apply.", own.Schemes, wrong)}
+	}
+	return []condition.Result{part.OK()}
+}

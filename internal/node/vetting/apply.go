@@ -1,0 +1,264 @@
+package vetting
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"rollcall/cluster/topology"
+	"rollcall/internal/base/lineage"
+)
+
+const (
+	joinPoll   = 20 * time.Millisecond // interval between the steps of a node that has just met others
+	restPoll   = 250 * time.Millisecond
+	askTimeout = 5 * time.Second
+	// refusalPause is the time after which a refused node applies again. Either side may have new settings by then.
+	refusalPause = 2 * time.Second
+	// trialTime is how long a new cluster with data waits for seeds that it has never met, before its identity is final.
+	trialTime = 10 * time.Minute
+)
+
+var errMembersGone = errors.New("the members that this node has seen are gone, and none has filled it. " +
+	"Start them again, or restart this node to begin a new cluster")
+
+// Run applies to the node's cluster or founds it, and follows the other members' identities until ctx is done.
+func (k *Keeper) Run(ctx context.Context) {
+	for {
+		k.step(ctx)
+		wait := restPoll
+		if !k.Identity().Filled && k.meeting() {
+			wait = joinPoll
+		}
+		select {
+		case <-k.wake:
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// meeting reports whether gossip has only just reported the first nodes.
+func (k *Keeper) meeting() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return time.Since(k.listed) < meetTime
+}
+
+func (k *Keeper) step(ctx context.Context) {
+	k.save()
+	v, own := k.view(), k.Identity()
+	obstacle := k.obstacle(v)
+	k.yielding.Store(obstacle != nil && own.Filled && !own.Established())
+	if _, refused := errors.AsType[*refusal](obstacle); refused {
+		k.warnings.Warn("seeds", "this node is refused, and serves nobody", "error", obstacle)
+	} else if obstacle != nil && !k.meeting() {
+		k.warnings.Warn("seeds", "this node has not joined its cluster yet", "error", obstacle)
+	}
+	to, err := sponsors(own, v.others())
+	switch {
+	case err != nil:
+	case len(to) > 0:
+		k.sawOthers = k.sawOthers || identityOf(to[0]).Established()
+		if !time.Now().Before(k.retryAt) {
+			k.report(k.apply(ctx, v, to), identityOf(to[0]).ID)
+		}
+	case own.Filled:
+		k.report(nil, 0)
+		k.mature(v)
+	case k.sawOthers || own.ID != 0:
+		k.report(errMembersGone, 0)
+	case k.mayFound(v):
+		k.set(k.found(own))
+		k.cfg.Log.Info("no node that was found has a cluster's data, so a new cluster begins", "identity", k.Identity().ID.String())
+	}
+}
+
+// report records the result of an application to a cluster.
+func (k *Keeper) report(err error, cluster lineage.ID) {
+	r, refused := errors.AsType[*refusal](err)
+	if refused {
+		k.retryAt = time.Now().Add(refusalPause)
+	} else if err != nil && k.meeting() {
+		return // connections are still being made
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.failure = err; refused && r.Foreign {
+		k.rejected = cluster
+	}
+}
+
+// mayFound reports whether this node is the one that begins a cluster of new nodes. Several may do so at once, because
+// their identities are not final.
+func (k *Keeper) mayFound(v *view) bool {
+	k.mu.Lock()
+	listed := !k.listed.IsZero()
+	k.mu.Unlock()
+	fresh := slices.DeleteFunc(v.others(), func(m topology.Member) bool { return identityOf(m).ID != 0 })
+	reached := k.reached(fresh)
+	switch {
+	case !listed || !k.cfg.Host.Search().Tried:
+		return false
+	case len(reached) == 0:
+		return len(v.unchecked) == 0 && (!k.cfg.HasSeeds || len(k.refused(v)) == 0)
+	case len(reached) < len(fresh) && k.meeting():
+		return false
+	}
+	return !slices.ContainsFunc(reached, func(m topology.Member) bool { return foundsBefore(m, v.self) })
+}
+
+func (k *Keeper) reached(list []topology.Member) []topology.Member {
+	return slices.DeleteFunc(slices.Clone(list), func(m topology.Member) bool { return !k.cfg.Host.Reached(m.ID) })
+}
+
+// mature marks the identity as inherited or final when that has become true.
+func (k *Keeper) mature(v *view) {
+	switch own := identityOf(v.self); {
+	case own.Final:
+	case !own.Inherited && slices.ContainsFunc(k.reached(v.fellows), func(m topology.Member) bool { return identityOf(m).ID == lineage.Unnamed }):
+		own.Inherited = true
+		k.set(own)
+	case k.isFinal(v):
+		own.Final = true
+		k.set(own)
+	}
+}
+
+// isFinal reports whether the cluster has data to protect, and no reason left to expect another part of itself.
+func (k *Keeper) isFinal(v *view) bool {
+	own := identityOf(v.self)
+	if slices.ContainsFunc(k.reached(v.fellows), func(m topology.Member) bool { return identityOf(m).ID == own.ID && identityOf(m).Final }) {
+		return true
+	}
+	if k.dataSince.IsZero() && k.cfg.Host.HasData() {
+		k.dataSince = time.Now()
+	}
+	agreed := !slices.ContainsFunc(v.others(), func(m topology.Member) bool { return identityOf(m).Filled && identityOf(m).ID != own.ID })
+	whole := agreed && len(v.fellows) > 0 && k.cfg.Host.Search().Whole
+	return !k.dataSince.IsZero() && (whole || !own.Inherited && time.Since(k.dataSince) >= trialTime)
+}
+
+// apply has one of a cluster's members check this node, fetches that cluster's table, and takes its identity.
+func (k *Keeper) apply(ctx context.Context, v *view, members []topology.Member) error {
+	reached := k.reached(members)
+	if len(reached) == 0 {
+		return unreachable(members[0])
+	}
+	sponsor, own := reached[rand.IntN(len(reached))], identityOf(v.self)
+	d, err := k.ask(ctx, v, sponsor)
+	if err != nil {
+		return err
+	}
+	// New nodes that take restored data in must not merge with a directory from before that restore.
+	d.Identity.Final = d.Identity.Final || !d.Identity.Inherited && (own.Restored != 0 || own.Final)
+	if own.ID == 0 && d.Identity.Established() {
+		bound := d.Identity // from now on the directory may hold some of this cluster's rows
+		bound.Filled = false
+		k.set(bound)
+	}
+	if !k.IsMember(sponsor) {
+		if err := k.fill(ctx, v, append([]string{sponsor.ID}, d.Stores...)); err != nil {
+			return err
+		}
+	}
+	k.set(d.Identity)
+	k.yielding.Store(false)
+	k.cfg.Log.Info("a member has checked this node, which now has the cluster's identity", "member", sponsor.ID, "identity", d.Identity.ID.String())
+	return nil
+}
+
+func unreachable(m topology.Member) error {
+	return fmt.Errorf("%w, but cannot reach the member at %s. Open the peer port in both directions, and look for a refused certificate in the log", errUnfilled, m.Addr)
+}
+
+// ask sends this node's application to a member. A member of an earlier release cannot check it, and has no identity.
+func (k *Keeper) ask(ctx context.Context, v *view, sponsor topology.Member) (d decision, err error) {
+	if identityOf(sponsor).ID == lineage.Unnamed {
+		return decision{Identity: k.found(lineage.Identity{Inherited: true})}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	text, err := json.Marshal(k.application(v))
+	if err == nil {
+		text, err = k.cfg.Host.Ask(ctx, sponsor.ID, text)
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &d)
+	}
+	switch {
+	case err != nil:
+		return d, fmt.Errorf("%w (%w)", unreachable(sponsor), err)
+	case d.Refusal != nil && d.Refusal.Foreign:
+		k.remember(sponsor, unchecked, explain(foreign, v.self, sponsor))
+		fallthrough
+	case d.Refusal != nil:
+		return d, fmt.Errorf("the cluster refuses this node: %w", d.Refusal)
+	case d.Identity.ID != identityOf(sponsor).ID:
+		return d, errUnfilled // the sponsor has joined another cluster meanwhile
+	}
+	return d, nil
+}
+
+// fill fetches the table from each of the members. That also proves that they and this node can answer each other.
+func (k *Keeper) fill(ctx context.Context, v *view, members []string) error {
+	others := v.others()
+	for _, id := range members {
+		switch i := slices.IndexFunc(others, func(m topology.Member) bool { return m.ID == id }); {
+		case id == v.self.ID:
+		case i < 0:
+			return fmt.Errorf("%w, but gossip does not report the member %s. Open the gossip port in both directions", errUnfilled, id)
+		case !k.cfg.Host.Reached(id):
+			return unreachable(others[i])
+		default:
+			if err := k.cfg.Host.Fill(ctx, others[i]); err != nil {
+				return fmt.Errorf("%w, but could not fetch and store that of the member at %s: %w", errUnfilled, others[i].Addr, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (k *Keeper) application(v *view) *application {
+	h := k.cfg.Host
+	a := &application{Node: v.self.ID, Fellows: append(h.Roster(), v.self.ID), HasData: h.HasData(), Seeks: k.cfg.Seeks, Gossip: h.Search().Addr, UserIDs: h.UserIDs()}
+	for _, m := range v.fellows {
+		a.Fellows = append(a.Fellows, m.ID)
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	a.Record = k.record
+	return a
+}
+
+// Answer checks the application of another node.
+func (k *Keeper) Answer(_ context.Context, question []byte) ([]byte, error) {
+	var a application
+	if err := json.Unmarshal(question, &a); err != nil {
+		return nil, err
+	}
+	v, h := k.view(), k.cfg.Host
+	own, others := k.application(v), v.others()
+	i := slices.IndexFunc(others, func(m topology.Member) bool { return m.ID == a.Node })
+	if i < 0 || !own.Record.Filled || k.superseded(v) != nil {
+		return nil, errors.New("it cannot check this node now")
+	}
+	d, applicant := decision{Identity: own.Record.Identity, Stores: h.Stores()}, others[i]
+	switch err := h.CheckUserIDs(a.UserIDs); {
+	case related(&a, own):
+	case !mayMerge(&a, own, slices.Contains(h.Search().Addresses, a.Gossip)):
+		d.Refusal = &refusal{fmt.Sprintf("the data directory of the node at %s belongs to another cluster", applicant.Addr), strangerRemedy, true}
+	case err != nil:
+		d.Refusal = &refusal{Cause: fmt.Sprintf("on the node at %s, %v", applicant.Addr, err), Remedy: a.UserIDs.Remedy()}
+	}
+	if d.Refusal != nil {
+		k.remember(applicant, unchecked, d.Refusal)
+		k.warnings.Warn(applicant.Addr, "a node was refused", "error", d.Refusal)
+	}
+	return json.Marshal(d)
+}

@@ -1,0 +1,216 @@
+package vetting
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"rollcall/cluster/topology"
+	"rollcall/internal/base/condition"
+)
+
+const (
+	// meetTime is how long a starting node waits for nodes that it can do without.
+	meetTime = 3 * time.Second
+	// visitTime is how long a refused node is remembered. One that still runs makes contact again sooner.
+	visitTime   = 20 * time.Second
+	maxVisitors = 64
+)
+
+var (
+	errUnfilled = errors.New("the node waits for a member of its cluster to check it and fill it with the cluster's data")
+	errAlone    = errors.New("the node has found no member of its cluster yet, only nodes that have not joined it")
+)
+
+// visitor is a node that this one has refused.
+type visitor struct {
+	topology.Member
+	standing standing
+	refusal  *refusal
+	seen     time.Time
+}
+
+// view is a list of nodes, divided by their standing.
+type view struct {
+	self      topology.Member
+	fellows   []topology.Member // without self
+	unchecked []topology.Member
+}
+
+func (v *view) others() []topology.Member { return slices.Concat(v.fellows, v.unchecked) }
+
+func (k *Keeper) standing(self, other topology.Member) standing {
+	if s := judge(self, other, false); s == fellow {
+		return s
+	}
+	return judge(self, other, slices.Contains(k.cfg.Host.Roster(), other.ID))
+}
+
+func (k *Keeper) viewOf(self topology.Member, list []topology.Member) *view {
+	v := &view{self: self}
+	for _, m := range list {
+		switch s := k.standing(self, m); {
+		case m.ID == self.ID:
+		case s == fellow:
+			v.fellows = append(v.fellows, m)
+		case s == unchecked:
+			v.unchecked = append(v.unchecked, m)
+		default:
+			k.remember(m, s, explain(s, self, m))
+		}
+	}
+	return v
+}
+
+func (k *Keeper) view() *view {
+	k.mu.Lock()
+	list := k.list
+	k.mu.Unlock()
+	return k.viewOf(k.Self(), list)
+}
+
+// IsMember reports whether m is this node or a member of its cluster.
+func (k *Keeper) IsMember(m topology.Member) bool { return k.standing(k.Self(), m) == fellow }
+
+// Refuse returns the reason why gossip must not take m into its list, or nil.
+func (k *Keeper) Refuse(m topology.Member) error {
+	self := k.Self()
+	s := k.standing(self, m)
+	if !s.refused() {
+		return nil
+	}
+	r := explain(s, self, m)
+	k.remember(m, s, r)
+	return r
+}
+
+func (k *Keeper) remember(m topology.Member, s standing, r *refusal) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.visitors[m.Addr] != nil || len(k.visitors) < maxVisitors {
+		k.visitors[m.Addr] = &visitor{m, s, r, time.Now()}
+	}
+}
+
+// refused returns the recently refused nodes, sorted by address, except those whose address a member has now.
+func (k *Keeper) refused(v *view) []*visitor {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	maps.DeleteFunc(k.visitors, func(addr string, x *visitor) bool {
+		return time.Since(x.seen) > visitTime || slices.ContainsFunc(v.fellows, func(m topology.Member) bool {
+			return m.Addr == addr && m.Incarnation >= x.Incarnation
+		})
+	})
+	return slices.SortedFunc(maps.Values(k.visitors), func(a, b *visitor) int { return cmp.Compare(a.Addr, b.Addr) })
+}
+
+// Screen takes the nodes that gossip reports. It returns those to connect to, and the members among them. There are no
+// members while this node must not take part yet.
+func (k *Keeper) Screen(list []topology.Member) (connect, members []topology.Member) {
+	k.mu.Lock()
+	if k.list = list; k.listed.IsZero() {
+		k.listed = time.Now()
+	}
+	started := k.started
+	k.mu.Unlock()
+	select {
+	case k.wake <- struct{}{}:
+	default: // a signal is already pending
+	}
+	// The list's own entry counts, so that this node never takes part under a description that it has not announced.
+	self := list[slices.IndexFunc(list, func(m topology.Member) bool { return m.ID == k.cfg.Self.ID })]
+	v := k.viewOf(self, list)
+	if connect = withoutBadges(append(v.others(), self)); !started && (!identityOf(self).Filled || k.obstacle(v) != nil) {
+		return connect, nil
+	}
+	return connect, withoutBadges(append(v.fellows, self))
+}
+
+// Started records that the node takes part in its cluster. From then on, no stranger can make it wait.
+func (k *Keeper) Started() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.started = true
+}
+
+// withoutBadges sorts a list by id and clears its badges, whose changes must not cause a new shard table.
+func withoutBadges(list []topology.Member) []topology.Member {
+	for i := range list {
+		list[i].Badge = ""
+	}
+	slices.SortFunc(list, func(a, b topology.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return list
+}
+
+// Ready returns the reason why the node's identity keeps it from serving, or nil.
+func (k *Keeper) Ready() error { return k.obstacle(k.view()) }
+
+// Yielding reports whether this node has served by itself, and now waits to be filled by the cluster that it has found.
+// It takes no lock.
+func (k *Keeper) Yielding() bool { return k.yielding.Load() }
+
+func (k *Keeper) obstacle(v *view) error {
+	k.mu.Lock()
+	started, failure, rejected, patient := k.started, k.failure, k.rejected, time.Since(k.listed) < meetTime
+	k.mu.Unlock()
+	if r := k.superseded(v); r != nil {
+		return r
+	}
+	own := identityOf(v.self)
+	to, err := sponsors(own, v.others())
+	pending := len(to) > 0 && identityOf(to[0]).ID != rejected && !k.IsMember(to[0])
+	switch {
+	case err != nil:
+		return err
+	case pending && (!own.Established() || !started && patient), !own.Filled && (len(v.unchecked) > 0 || failure != nil):
+		return cmp.Or(failure, errUnfilled)
+	case started || len(v.fellows) > 0 || own.Filled && !k.cfg.HasSeeds:
+		return nil
+	}
+	// The seeds have led to no member, so this node must not take itself for the whole cluster.
+	if refused := k.refused(v); len(refused) > 0 {
+		return refused[0].refusal
+	}
+	if len(v.unchecked) > 0 {
+		return cmp.Or(failure, errAlone)
+	}
+	return nil
+}
+
+// superseded returns a refusal if this node is starting, and has learned that its cluster has gone back in time.
+func (k *Keeper) superseded(v *view) *refusal {
+	k.mu.Lock()
+	started := k.started
+	k.mu.Unlock()
+	for _, x := range k.refused(v) {
+		if !started && x.standing == superseder && (len(v.fellows) == 0 || identityOf(x.Member).Replaces(identityOf(v.self))) {
+			return x.refusal
+		}
+	}
+	return nil
+}
+
+// Conditions returns the results for the health report: the nodes that are refused or wait, and the state of the file.
+func (k *Keeper) Conditions() []condition.Result {
+	file := condition.Part{Check: "store", Subject: "identity"}
+	results, v := []condition.Result{file.OK(), condition.Part{Check: "members"}.OK()}, k.view()
+	k.mu.Lock()
+	if k.saveError != nil {
+		results[0] = file.Failing("Free space on the disk. The node tries again by itself.", "The cluster's identity is not stored: %v", k.saveError)
+	}
+	k.mu.Unlock()
+	refused := k.refused(v)
+	for _, x := range refused {
+		results = append(results, condition.Part{Check: "members", Subject: x.Addr}.Failing(x.refusal.Remedy, "A node is refused: %s.", x.refusal.Cause))
+	}
+	for _, m := range v.unchecked {
+		if identityOf(v.self).Filled && !slices.ContainsFunc(refused, func(x *visitor) bool { return x.Addr == m.Addr }) {
+			results = append(results, condition.Part{Check: "members", Subject: m.Addr}.Failing(
+				`If it has just started, wait. Otherwise "rollcall ready" on that node says why. The peer port must be open in both directions.`,
+				"The node at %s has not joined yet, so it gets no clients, shards or copies.", m.Addr))
+		}
+	}
+	return results
+}

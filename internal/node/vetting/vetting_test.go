@@ -1,0 +1,271 @@
+package vetting
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"rollcall/internal/testkit"
+)
+
+// Nodes start in random groups, take writes, and meet in random order.
+func TestNodesThatStartTogetherFormOneCluster(t *testing.T) {
+	for name, options := range map[string][]func(*node){
+		"new": nil, "upgraded": {old}, "upgraded without a roster": {old, func(n *node) { n.noRoster = true }},
+	} {
+		for seed := range uint64(12) {
+			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
+				inWorld(t, func(w *world) {
+					dice := rand.New(rand.NewPCG(seed, 0))
+					nodes := each(w.add(2+dice.IntN(5), options...), func(n *node) { n.lacksSeed = true })
+					if nodes[0].old {
+						nodes[0].rows["data"] = true
+						each(each(w.start(nodes...), stopped), upgraded)
+					}
+					for range 200 {
+						switch n := nodes[dice.IntN(len(nodes))]; {
+						case !n.up:
+							n.place = dice.IntN(3)
+							n.open()
+						case dice.IntN(20) == 0:
+							n.place = dice.IntN(3)
+						case n.takesPart:
+							n.rows["data"] = true
+							fallthrough
+						default:
+							n.turn()
+						}
+					}
+					each(nodes, in(0))
+					w.run(10 * time.Second)
+					w.one("data", nodes...)
+				})
+			})
+		}
+	}
+}
+
+func TestNewNodesDoNotVouchForEachOther(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := w.cluster("data")
+		added := w.start(w.add(2, func(n *node) { n.closed = true })...)
+		w.one("data", members...)
+		w.out("Open the peer port", added...)
+		w.reports(members[0], "host3 has not joined", true)
+		if roles := added[0].Self().Roles; roles != 0 {
+			t.Errorf("a node that is not filled announces the roles %d", roles)
+		}
+
+		each(added, in(1))
+		w.run(time.Minute)
+		w.out("are gone", added...)
+
+		members[0].closed = true
+		each(added, in(0))
+		w.run(time.Second)
+		w.out("Open the peer port", added...)
+
+		each(w.nodes, func(n *node) { n.closed = false })
+		w.run(time.Second)
+		w.one("data", w.nodes...)
+		w.reports(members[0], "failing", false)
+	})
+}
+
+func TestNewClusterStopsServingWhenItFindsTheRealOne(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := w.cluster("data")
+		added := each(w.cluster("early", func(n *node) { n.closed, n.lacksSeed = true, true }), in(0))
+		w.run(time.Second)
+		w.one("data", members...)
+		if !added[0].Yielding() || added[0].Ready() == nil {
+			t.Error("a new node still serves without the cluster's data")
+		}
+		each(added, func(n *node) { n.closed = false })
+		w.run(2 * time.Second)
+		w.one("data early", w.nodes...)
+	})
+}
+
+func TestNodeWithOtherUserIDsIsRefused(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := w.cluster("data")
+		n := w.start(w.add(1, func(n *node) { n.claim = "email" })...)[0]
+		w.out("--accept-user-ids ids-", n)
+		w.reports(members[0], "host3", true)
+		w.one("data", members...)
+		if n.claim = ""; n.HasData() {
+			t.Error("a refused node was filled")
+		}
+		w.start(n)
+		w.one("data", w.nodes...)
+		w.reports(members[0], "failing", false)
+	})
+}
+
+func TestClustersStayApart(t *testing.T) {
+	kinds := map[string]func(w *world, row string) []*node{
+		"new":      func(w *world, row string) []*node { return w.cluster(row) },
+		"upgraded": func(w *world, row string) []*node { return w.start(each(w.cluster(row, old), upgraded)...) },
+		"upgraded without a member": func(w *world, row string) []*node {
+			return w.start(each(each(w.cluster(row, old), stopped)[:2], upgraded)...)
+		},
+		"with a wrong seed": func(w *world, row string) []*node {
+			defer w.run(trialTime)
+			return w.cluster(row, func(n *node) { n.lacksSeed = true })
+		},
+		"restarted": func(w *world, row string) []*node {
+			return w.start(w.cluster(row, func(n *node) { n.lacksSeed = true })...)
+		},
+	}
+	for first, a := range kinds {
+		for second, b := range kinds {
+			t.Run(first+"/"+second, func(t *testing.T) {
+				inWorld(t, func(w *world) {
+					production, staging := a(w, "production"), b(w, "staging")
+					w.out("", w.start(each(staging[:1], in(0))...)...)
+					each(staging, in(0))
+					w.run(10 * time.Second)
+					w.one("production", production...)
+					w.one("staging", staging...)
+					w.reports(production[0], "another cluster", true)
+					w.reports(staging[0], "another cluster", true)
+					w.out("more than one cluster", w.start(w.add(1)...)...)
+
+					each(w.nodes[3:], stopped)
+					w.run(visitTime + time.Second)
+					w.reports(production[0], "failing", false)
+				})
+			})
+		}
+	}
+}
+
+func TestOnlyAMembersSuccessorMayHaveServedAlone(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := w.cluster("data")
+		members[0].wipe()
+		for i, n := range []*node{members[0], w.add(1)[0]} {
+			n.seedless, n.place = true, 1
+			w.start(n)[0].rows[fmt.Sprint("early", i)] = true
+			n.place = 0
+			w.run(5 * time.Second)
+		}
+		w.one("data early0", members...)
+		w.one("early1", w.nodes[3])
+	})
+}
+
+func TestUpgradeKeepsAllMembersTogether(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := append(w.cluster("data", old), w.start(w.add(1)...)...)
+		for _, change := range []func(*node){upgraded, old, upgraded} {
+			for _, n := range members {
+				change(n)
+				n.open()
+				for range 4 {
+					if w.run(restPoll); slices.ContainsFunc(members, func(n *node) bool { return len(n.members) != 4 }) {
+						t.Fatalf("a member is left out after the restart of %s", n.self.ID)
+					}
+				}
+			}
+		}
+		if w.one("data", members...); !members[0].Identity().Final {
+			t.Error("the identity is not final after the upgrade")
+		}
+	})
+}
+
+func TestOldDiskReturnsAfterAllMachinesWereReplaced(t *testing.T) {
+	inWorld(t, func(w *world) {
+		first := w.cluster("data", old)
+		first[0].up, first[0].old, first[0].rows["rare"] = false, false, true
+		second := w.start(w.add(3)...)
+		each(first, stopped)
+		w.one("data rare", append(second, w.start(first[0])...)...)
+	})
+}
+
+func TestDamagedFileIsReplaced(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := w.cluster("data")
+		testkit.Must(t, os.WriteFile(filepath.Join(members[1].dir, "cluster"), []byte("{"), 0o600))
+		w.start(members[1])
+		w.one("data", members...)
+	})
+}
+
+func TestDirectoryFromBeforeARestoreIsRefused(t *testing.T) {
+	for _, release := range []func(*node){old, upgraded} {
+		for _, replace := range []bool{false, true} {
+			for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}} {
+				inWorld(t, func(w *world) {
+					nodes := each(each(w.cluster("mistake", release), stopped), upgraded)
+					nodes[0].restore(replace)
+					nodes[1].wipe()
+					nodes[2].seedless = true
+					for _, i := range order {
+						w.start(nodes[i])
+					}
+					w.one("backup", nodes[:2]...)
+					w.out("--reset-data", nodes[2])
+					w.reports(nodes[1], "from before the restore", true)
+
+					w.start(each(nodes[2:], old)...)
+					w.one("backup", nodes[:2]...)
+				})
+			}
+		}
+	}
+}
+
+func TestTwoOldDirectoriesDoNotServeBesideTheRestoredOne(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := each(w.cluster("mistake"), stopped)
+		nodes[0].restore(true)
+		w.out("from before", w.start(nodes...)...)
+		w.start(each(nodes[1:], (*node).wipe)...)
+		w.one("backup", nodes...)
+	})
+}
+
+func TestEveryMachineMayBeRestored(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := each(w.cluster("mistake"), stopped)
+		for _, n := range nodes {
+			n.restore(true)
+			w.start(n)
+		}
+		w.one("backup", nodes...)
+	})
+}
+
+func TestRestoredDirectoryBringsLostDataIntoARunningCluster(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members, n := w.cluster("data"), w.add(1)[0]
+		n.restore(false)
+		w.start(members[0])
+		w.start(n)
+		w.one("backup data", w.nodes...)
+
+		n.restore(true) // this is going back in time, with nodes left running
+		w.out("from before the restore", w.start(n)...)
+		w.one("backup data", members...)
+	})
+}
+
+func TestFirstNodeBesideAnEarlierReleaseStaysAMember(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.start(w.add(1, seedless)...)
+		n := w.start(w.add(1, old)...)[0]
+		n.old = false
+		n.open()
+		if w.run(restPoll); len(w.nodes[0].members) != 2 || len(n.members) != 2 {
+			t.Errorf("the members are %q and %q", w.nodes[0].members, n.members)
+		}
+	})
+}

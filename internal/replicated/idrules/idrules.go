@@ -1,0 +1,62 @@
+// Package idrules keeps the settings that decide who a user is, as rows of the replicated table.
+//
+// Each issuer has a row of its own, so nodes can add issuers independently. A row is never removed, because the issuer's
+// users stay stored. Members of earlier releases do not get these rows, and fetch them after their upgrade.
+package idrules
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+
+	"rollcall/internal/replicated"
+	"rollcall/internal/userids"
+	"rollcall/messages"
+)
+
+const (
+	// Prefix begins a row's key, whose rest is the hash of the issuer. The value is a userids.Scheme as JSON.
+	Prefix   = 'i'
+	protocol = 10
+)
+
+// Rules is this node's copy of the rows. Its methods are safe for concurrent use.
+type Rules struct{ rows *replicated.Section }
+
+// Load adds the stored rows to the table.
+func Load(table *replicated.Table) (*Rules, error) {
+	rows, err := table.Add(replicated.Kind{Prefix: Prefix, Protocol: protocol, Decode: decode})
+	return &Rules{rows}, err
+}
+
+func decode(r *messages.Row) (any, error) {
+	var s userids.Scheme
+	err := json.Unmarshal(r.Value, &s)
+	return s, err
+}
+
+// Schemes returns the cluster's scheme of each issuer.
+func (r *Rules) Schemes() (all userids.Schemes) {
+	for item := range r.rows.Scan(nil) {
+		all = append(all, item.Decoded.(userids.Scheme))
+	}
+	return all
+}
+
+// Record stores the schemes of the issuers that have none. It replaces a scheme only if the operator has accepted that.
+func (r *Rules) Record(ctx context.Context, own userids.Settings) error {
+	return r.rows.Write(ctx, func(tx *replicated.Tx) error {
+		stored := r.Schemes()
+		for _, s := range own.Schemes {
+			value, err := json.Marshal(s)
+			if err != nil {
+				return err
+			}
+			key := binary.BigEndian.AppendUint64([]byte{Prefix}, replicated.Hash([]byte(s.Issuer)))
+			if tx.Row(key) == nil || own.Accepted && len(stored.Contradicted(userids.Schemes{s})) > 0 {
+				tx.Put(&messages.Row{Key: key, Value: value})
+			}
+		}
+		return nil
+	})
+}
