@@ -11,9 +11,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"rollcall/cluster/topology"
 	"rollcall/cmd/settings"
 	"rollcall/gateway/auth"
 	"rollcall/internal/admin"
+	"rollcall/internal/admin/health"
 	"rollcall/internal/autotls"
 	"rollcall/internal/node"
 	"rollcall/panics"
@@ -28,6 +30,8 @@ type live struct {
 	adminTokens   atomic.Pointer[[]string]
 	refused       atomic.Bool // the last reload failed
 	brokenFile    atomic.Bool // a file that needs no reload was invalid when it was last read
+	compared      atomic.Pointer[health.Settings]
+	gateway       bool
 	peerFiles     keyPair
 	renewer       *autotls.Renewer // nil without automatic HTTPS
 
@@ -63,6 +67,9 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c node.Config) (err erro
 	l.renewer = c.Server.Renewer
 	l.adminTokens.Store(&tokens)
 	c.Name, c.Server.Settings, c.Server.Reload, c.Server.CheckSettings = s.name(), l.inForce, m.Reload, m.checkSettings
+	l.gateway = s.hasRole(topology.Gateway)
+	l.updateCompared()
+	c.Server.Compared = func() health.Settings { return *l.compared.Load() }
 	c.Server.RecentLog = m.log.recent.all
 	c.Server.AdminTokens = func() []string { return *l.adminTokens.Load() }
 	warnings := s.Warnings() // compute these first: the first commit rewrites the user-ids file that they compare with

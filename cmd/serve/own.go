@@ -85,6 +85,7 @@ func (m *Main) useTrust(ctx context.Context, c auth.Config) error {
 		return err
 	}
 	m.live.trust = c
+	m.live.updateCompared()
 	m.node.EndRevoked()
 	return nil
 }

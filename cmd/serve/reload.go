@@ -24,6 +24,7 @@ func (m *Main) Reload(ctx context.Context) (admin.ReloadReport, error) {
 	m.live.mu.Lock()
 	defer m.live.mu.Unlock()
 	r, err := m.reload(ctx)
+	m.live.updateCompared()
 	m.live.refused.Store(err != nil)
 	if err != nil {
 		m.log.Error("the configuration was not reloaded; keeping the previous one", "error", err)

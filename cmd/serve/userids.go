@@ -104,9 +104,9 @@ func (s *Flags) userIDWarnings() (warnings []string) {
 // userIDFile records the current schemes in the data directory. A new node writes the file only after its first user is
 // stored, so that an operator can try out settings until a token is accepted.
 type userIDFile struct {
-	dir     string
-	log     *slog.Logger
-	gateway bool // the node stores no users
+	dir         string
+	log         *slog.Logger
+	pureGateway bool
 
 	mu      sync.Mutex
 	known   userids.Schemes // the schemes to save, including those of removed issuers
@@ -119,7 +119,7 @@ type userIDFile struct {
 // other members or from their devices.
 func (s *Flags) newUserIDFile(log *slog.Logger) *userIDFile {
 	stored, err := userids.Read(s.Data)
-	f := &userIDFile{dir: s.Data, log: log, known: stored, due: stored != nil || err != nil, gateway: !s.hasRole(topology.Presence)}
+	f := &userIDFile{dir: s.Data, log: log, known: stored, due: stored != nil || err != nil, pureGateway: !s.hasRole(topology.Presence)}
 	f.use(s.schemes())
 	return f
 }
@@ -147,7 +147,7 @@ func (f *userIDFile) usersStored() {
 
 // saveUserIDs writes the file if it is due. For a pure gateway that is as soon as its cluster has accepted it.
 func (m *Main) saveUserIDs() {
-	if m.userIDs.gateway && m.node.Accepted() {
+	if m.userIDs.pureGateway && m.node.Accepted() {
 		m.userIDs.usersStored()
 	}
 	m.userIDs.save()

@@ -184,6 +184,7 @@ type Member struct {
 
 	Identity func() lineage.Identity
 	Vet      func(ctx context.Context, application []byte) ([]byte, error) // answers VetTopic
+	Compared func() health.Settings                                        // may be nil
 }
 
 type clusterView struct {

@@ -93,6 +93,9 @@ func (h *healthRoutes) figures(r *ClusterReport) health.Figures {
 	h.view.updateRoster()
 	f.WantsToDrain, f.Absent, f.RemembersSince = wantsToDrain, h.view.Roster.Absent(), h.view.Roster.Record().Began
 	f.Tenants = h.tenants()
+	if h.view.Compared != nil {
+		f.Settings = h.view.Compared()
+	}
 	if err := h.ready(); err != nil {
 		f.NotReady = err.Error()
 	}

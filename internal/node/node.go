@@ -299,7 +299,7 @@ func (n *Node) newAdmin(c *Config) *admin.API {
 	m := admin.Member{
 		ID: n.self.ID, Profile: gossip.Profile{Name: c.Name, Version: c.Build.Version},
 		Gossip: n.gossip.Load, Copies: n.replicator.Status, Joined: n.joined, Roster: n.roster,
-		Identity: n.identity.Identity, Vet: n.identity.Answer,
+		Identity: n.identity.Identity, Vet: n.identity.Answer, Compared: c.Server.Compared,
 	}
 	if c.Cluster != nil {
 		m.Cluster, m.Peers = c.Cluster.Name, func() []peers.Status { return n.cluster.peers.Status() }

@@ -16,6 +16,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/wsconn"
 	"rollcall/internal/admin"
+	"rollcall/internal/admin/health"
 	"rollcall/internal/autotls"
 	"rollcall/internal/node/sharedport"
 	"rollcall/internal/signin"
@@ -38,6 +39,7 @@ type ServerConfig struct {
 	Settings      func() []admin.SettingReport                      // returns the settings for GET /admin/v1/config; may be nil
 	Reload        func(context.Context) (admin.ReloadReport, error) // reloads the settings for POST /admin/v1/reload; may be nil
 	CheckSettings func(context.Context) error                       // reports whether the next start would accept the settings; may be nil
+	Compared      func() health.Settings                            // returns the settings that the health report compares; may be nil
 	RecentLog     func() []json.RawMessage                          // returns the log lines to include in a diagnosis; may be nil
 }
 

@@ -49,6 +49,7 @@ func Judge(v View) Report {
 	j.checkShards()
 	j.checkClocks()
 	j.checkIssuers()
+	j.checkSettings()
 	j.checkVersions()
 	j.checkIgnored()
 	j.checkDefaultPolicy()

@@ -117,8 +117,9 @@ type Figures struct {
 
 	Conditions []condition.Result `json:"conditions,omitempty"` // the last results of the node's parts
 
-	Rows    Rows    `json:"rows,omitzero"`
-	Tenants Tenants `json:"tenants,omitzero"`
+	Rows     Rows     `json:"rows,omitzero"`
+	Settings Settings `json:"settings,omitzero"`
+	Tenants  Tenants  `json:"tenants,omitzero"`
 
 	Absent         []Member  `json:"absent,omitempty"`        // the members in its roster that the cluster needs back
 	RemembersSince time.Time `json:"remembersSince,omitzero"` // when its roster was begun

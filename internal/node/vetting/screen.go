@@ -170,10 +170,12 @@ func (k *Keeper) obstacle(v *view) error {
 		return nil
 	}
 	// The seeds have led to no member, so this node must not take itself for the whole cluster.
-	if refused := k.refused(v); len(refused) > 0 {
-		return refused[0].refusal
+	for _, x := range k.refused(v) {
+		if x.refusal.Foreign {
+			return x.refusal
+		}
 	}
-	if len(v.unchecked) > 0 {
+	if slices.ContainsFunc(v.unchecked, func(m topology.Member) bool { return identityOf(m).Filled || !own.Established() }) {
 		return cmp.Or(failure, errAlone)
 	}
 	return nil
@@ -192,6 +194,24 @@ func (k *Keeper) superseded(v *view) *refusal {
 	return nil
 }
 
+// Applicants returns the addresses of the new nodes that wait to be filled, and are neither refused nor leaving.
+func (k *Keeper) Applicants() (addrs []string) {
+	v := k.view()
+	for _, m := range waiting(v, k.refused(v)) {
+		if !m.Leaving && !identityOf(m).Filled {
+			addrs = append(addrs, m.Addr)
+		}
+	}
+	return addrs
+}
+
+// waiting returns the unchecked nodes that have not been refused.
+func waiting(v *view, refused []*visitor) []topology.Member {
+	return slices.DeleteFunc(slices.Clone(v.unchecked), func(m topology.Member) bool {
+		return slices.ContainsFunc(refused, func(x *visitor) bool { return x.Addr == m.Addr })
+	})
+}
+
 // Conditions returns the results for the health report: the nodes that are refused or wait, and the state of the file.
 func (k *Keeper) Conditions() []condition.Result {
 	file := condition.Part{Check: "store", Subject: "identity"}
@@ -205,8 +225,8 @@ func (k *Keeper) Conditions() []condition.Result {
 	for _, x := range refused {
 		results = append(results, condition.Part{Check: "members", Subject: x.Addr}.Failing(x.refusal.Remedy, "A node is refused: %s.", x.refusal.Cause))
 	}
-	for _, m := range v.unchecked {
-		if identityOf(v.self).Filled && !slices.ContainsFunc(refused, func(x *visitor) bool { return x.Addr == m.Addr }) {
+	for _, m := range waiting(v, refused) {
+		if identityOf(v.self).Filled {
 			results = append(results, condition.Part{Check: "members", Subject: m.Addr}.Failing(
 				`If it has just started, wait. Otherwise "rollcall ready" on that node says why. The peer port must be open in both directions.`,
 				"The node at %s has not joined yet, so it gets no clients, shards or copies.", m.Addr))

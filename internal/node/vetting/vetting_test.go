@@ -269,3 +269,15 @@ func TestFirstNodeBesideAnEarlierReleaseStaysAMember(t *testing.T) {
 		}
 	})
 }
+
+func TestSingleNodeRestartsBesideNodesThatCannotJoin(t *testing.T) {
+	inWorld(t, func(w *world) {
+		n := w.start(w.add(1)...)[0]
+		n.rows["data"] = true
+		w.start(w.add(1, func(n *node) { n.claim = "email" })[0], w.add(1, func(n *node) { n.closed = true })[0])
+		w.one("data", w.start(n)...)
+		if got := n.Applicants(); !slices.Equal(got, []string{"host2"}) {
+			t.Errorf("the applicants are %q", got)
+		}
+	})
+}
