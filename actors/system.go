@@ -24,6 +24,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/base/machine"
 	"rollcall/internal/clusterdata"
 	"rollcall/messages"
@@ -165,7 +166,7 @@ func (s *System) startActors(c Config) {
 	s.gateway = endpoint.NewGateway(endpoint.Config{
 		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(),
 	})
-	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: group.LimitsFor(machine.Memory())})
+	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: func() group.Limits { return group.LimitsFor(machine.Memory()) }})
 	s.owner = user.NewOwner(user.Config{
 		Env: e, Writes: s.writes, Store: c.Store, Local: &s.gateway.Deliverer, HostSubscription: s.subscriptions.Host,
 		KeepsHistory: s.data.History.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },
@@ -280,3 +281,6 @@ func (s *System) Backlog(ctx context.Context) time.Duration { return s.admission
 func (s *System) BackgroundGate(minRate int) *backlog.Gate {
 	return s.admission.BackgroundGate(minRate)
 }
+
+// Conditions returns the results of the budgets for groups and rooms.
+func (s *System) Conditions() []condition.Result { return s.groups.Conditions() }

@@ -17,6 +17,8 @@ import (
 	"rollcall/internal/admin"
 	"rollcall/internal/admin/health"
 	"rollcall/internal/autotls"
+	"rollcall/internal/base/condition"
+	"rollcall/internal/base/machine"
 	"rollcall/internal/node"
 	"rollcall/panics"
 )
@@ -33,6 +35,7 @@ type live struct {
 	compared      atomic.Pointer[health.Settings]
 	gateway       bool
 	peerFiles     keyPair
+	conditions    *condition.Board
 	renewer       *autotls.Renewer // nil without automatic HTTPS
 
 	mu          sync.Mutex // held during a reload
@@ -60,11 +63,12 @@ func (m *Main) startNode(ctx context.Context, s *Flags, c node.Config) (err erro
 	c.Server.TLS, errPublic = l.public.open(publicPair(s))
 	c.Server.AdminTLS, errAdmin = l.admin.open(adminPair(s))
 	tokens, errTokens := ReadAdminTokens(l.tokenFile)
-	c.Traces, err = s.traces(ctx, c.Log)
+	c.Traces, err = s.traces(ctx, c.Log, c.Conditions)
 	if err := errors.Join(errPublic, errAdmin, errTokens, err, s.useACME(&c)); err != nil {
 		return errors.Join(err, closeAll(&c.Server))
 	}
-	l.renewer = c.Server.Renewer
+	l.renewer, l.conditions = c.Server.Renewer, c.Conditions
+	l.reportFiles()
 	l.adminTokens.Store(&tokens)
 	c.Name, c.Server.Settings, c.Server.Reload, c.Server.CheckSettings = s.name(), l.inForce, m.Reload, m.checkSettings
 	l.gateway = s.hasRole(topology.Gateway)
@@ -161,6 +165,7 @@ func (m *Main) watch(ctx context.Context, s *Flags) {
 			_, _ = m.Reload(ctx) // Reload logs the outcome
 		case <-tick.C:
 			m.reread(ctx, s.ExpectFile)
+			limitMemory(m.log.Logger, machine.CgroupLimit)
 		}
 	}
 }
@@ -187,6 +192,16 @@ func (m *Main) reread(ctx context.Context, expectFile string) {
 			m.log.Error("a changed file could not be loaded; keeping its previous contents", "error", err)
 		}
 	}
+	l.reportFiles()
+}
+
+// reportFiles publishes l.fileError.
+func (l *live) reportFiles() {
+	r := condition.Part{Check: "configuration", Subject: "files"}.OK()
+	if l.fileError != "" {
+		r = r.Failing("Mend the file. The node reads it again by itself.", "The previous contents of a changed file stay in use: %s", l.fileError)
+	}
+	l.conditions.Report(r)
 	l.brokenFile.Store(l.fileError != "")
 }
 

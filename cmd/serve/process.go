@@ -14,6 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 	"golang.org/x/mod/module"
 
+	"rollcall/internal/base/machine"
 	"rollcall/internal/base/release"
 	"rollcall/internal/node"
 )
@@ -101,14 +102,11 @@ func hangups() <-chan os.Signal {
 }
 
 // limitMemory sets Go's memory limit to 90 % of the container's or service's limit, if there is one and GOMEMLIMIT is
-// not set.
+// not set. It is called periodically, because that limit may change.
 func limitMemory(log *slog.Logger, allowed memlimit.Provider) {
 	before := debug.SetMemoryLimit(-1)
 	limit, err := memlimit.Set(memlimit.WithRatio(0.9), memlimit.WithProvider(allowed))
-	switch {
-	case err != nil: // also on systems without cgroups
-		log.Debug("no memory limit was found", "error", err)
-	case limit != before:
-		log.Info("memory is limited to nine tenths of what the process may have; GOMEMLIMIT sets another limit", "MiB", limit>>20)
+	if usable := machine.ReadMemory(); err == nil && limit != before { // it fails on systems without cgroups
+		log.Info("memory is limited to nine tenths of what the process may have; GOMEMLIMIT sets another limit", "MiB", limit>>20, "usable_MiB", usable>>20)
 	}
 }

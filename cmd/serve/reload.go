@@ -80,7 +80,8 @@ func (m *Main) reload(ctx context.Context) (r admin.ReloadReport, err error) {
 	_ = m.log.set(next.LogFlags) // Verify has checked these flags
 	m.node.Reconfigure(next.limits(), withOrigin(next.Origin, m.page))
 	l.public.files, l.admin.files, l.tokenFile = publicFiles, adminFiles, next.AdminTokenFile
-	l.brokenFile.Store(false)
+	l.fileError = ""
+	l.reportFiles()
 	if l.renewer != nil {
 		l.renewer.Retry()
 	}

@@ -15,13 +15,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
-
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/topology"
 	"rollcall/gateway/front"
 	"rollcall/gateway/graph"
 	"rollcall/internal/base/condition"
+	"rollcall/internal/base/machine"
 	"rollcall/internal/node"
 	"rollcall/limit"
 	"rollcall/persistence"
@@ -76,7 +75,7 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 		LDAP: s.ldap(), PingAfter: s.PingAfter, StoreNames: s.StoreNames, Conditions: new(condition.Board),
 	}
 	c.DefaultPolicy, _ = s.defaults() // Verify has checked it
-	limitMemory(c.Log, memlimit.FromCgroup)
+	limitMemory(c.Log, machine.CgroupLimit)
 	c.Graph = func(f *front.Front) http.Handler { return graph.New(graph.Config{Front: f, Demo: dev}) }
 	c.Store = persistence.Config{Dir: s.Data, NoSync: !s.Fsync, Retention: persistence.Retention{Age: s.FeedRetention}}
 	if c.Server, err = s.listen(); err != nil {

@@ -12,8 +12,10 @@ import (
 	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"rollcall/cluster/ratelog"
+	"rollcall/internal/base/condition"
 	"rollcall/tracing"
 )
 
@@ -50,7 +52,7 @@ func (f TraceFlags) endpoint() (string, error) {
 }
 
 // traces creates the trace exporter, which connects only when it has spans to send.
-func (f TraceFlags) traces(ctx context.Context, log *slog.Logger) (tracing.Config, error) {
+func (f TraceFlags) traces(ctx context.Context, log *slog.Logger, board *condition.Board) (tracing.Config, error) {
 	to, err := f.collector()
 	if to == "" {
 		return tracing.Config{}, err
@@ -65,5 +67,23 @@ func (f TraceFlags) traces(ctx context.Context, log *slog.Logger) (tracing.Confi
 	if err != nil {
 		return tracing.Config{}, fmt.Errorf("--otlp-endpoint: %w", err)
 	}
-	return tracing.Config{Exporter: exporter, Ratio: f.TraceRatio}, nil
+	board.Report(tracingPart.OK())
+	return tracing.Config{Exporter: reportingExporter{exporter, board}, Ratio: f.TraceRatio}, nil
+}
+
+var tracingPart = condition.Part{Check: "tracing"}
+
+// reportingExporter reports the result of each export. A failure is only a warning, because no user notices it.
+type reportingExporter struct {
+	sdktrace.SpanExporter
+	board *condition.Board
+}
+
+func (e reportingExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+	r, err := tracingPart.OK(), e.SpanExporter.ExportSpans(ctx, spans)
+	if err != nil {
+		r = r.Warning("Check the collector, and that --otlp-endpoint names its HTTP port.", "The last traces were not exported: %.4000v", err)
+	}
+	e.board.Report(r)
+	return err
 }

@@ -197,6 +197,24 @@ groups:
           summary: '{{ $labels.instance }} refuses tokens because it cannot get the keys of their issuer.'
           runbook: Check the identity provider and the way to it; the log has the error. The node tries again by itself.
 
+      - alert: RollcallCheckFailing
+        expr: max by (job, check) (rollcall_condition) == 2
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The check {{ $labels.check }} of {{ $labels.job }} fails, so users are turned away or data is at risk.
+          runbook: Run "rollcall health", which names the nodes, the cause and the remedy.
+
+      - alert: RollcallCheckWarns
+        expr: max by (job, check) (rollcall_condition) == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The check {{ $labels.check }} of {{ $labels.job }} warns, as when a limit is nearly reached.
+          runbook: Run "rollcall health", which names the nodes, the cause and the remedy.
+
       - alert: RollcallReceiverFailing
         expr: sum by (job) (rollcall_notification_subscriptions_failing) > 0
         for: 10m

@@ -68,6 +68,10 @@ tests:
         values: -3600+0x90
       - series: 'rollcall_config_last_reload_successful{job="ReloadFailed",instance="n1"}'
         values: 0x90
+      - series: 'rollcall_condition{job="CheckFailing",instance="n1",check="memory"}'
+        values: 2x90
+      - series: 'rollcall_condition{job="CheckWarns",instance="n1",check="memory"}'
+        values: 1x90
       - series: 'rollcall_secrets_refused{job="SecretsRefused",instance="n1",secret="certificates"}'
         values: 1x90
       - series: 'rollcall_build_info{job="VersionsDiffer",instance="n1",version="1"}'
@@ -148,6 +152,12 @@ tests:
       - expr: count(ALERTS{alertname="RollcallReloadFailed",job="ReloadFailed",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallCheckFailing",job="CheckFailing",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
+      - expr: count(ALERTS{alertname="RollcallCheckWarns",job="CheckWarns",alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{}', value: 1}]
       - expr: count(ALERTS{alertname="RollcallSecretsRefused",job="SecretsRefused",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{}', value: 1}]
@@ -221,6 +231,8 @@ tests:
         values: 0x90
       - series: 'rollcall_config_last_reload_successful{job="presence",instance="n1"}'
         values: 1x90
+      - series: 'rollcall_condition{job="presence",instance="n1",check="memory"}'
+        values: 0x90
       - series: 'rollcall_secrets_refused{job="presence",instance="n1",secret="certificates"}'
         values: 0x90
       - series: 'rollcall_connectors{job="presence",instance="n1",state="ok"}'

@@ -404,9 +404,9 @@ func getJSON(ctx context.Context, client *http.Client, address string, into any)
 	defer func() { _ = res.Body.Close() }()
 	switch code := res.StatusCode; {
 	case code >= http.StatusInternalServerError, code == http.StatusTooManyRequests, code == http.StatusRequestTimeout:
-		return fmt.Errorf("%w: %s answers %s", errAway, req.URL.Redacted(), res.Status)
+		return fmt.Errorf("%w: %s answers %s", errAway, req.URL.Redacted(), statusAndReason(res))
 	case code != http.StatusOK:
-		return fmt.Errorf("%s answers %s", req.URL.Redacted(), res.Status)
+		return fmt.Errorf("%s answers %s", req.URL.Redacted(), statusAndReason(res))
 	}
 	body, err := io.ReadAll(io.LimitReader(res.Body, maxDocument+1))
 	if err != nil {
@@ -416,6 +416,16 @@ func getJSON(ctx context.Context, client *http.Client, address string, into any)
 		return fmt.Errorf("%s gives no JSON document of at most %d bytes", req.URL.Redacted(), maxDocument)
 	}
 	return nil
+}
+
+// statusAndReason returns the status of a refusal, and its body unless that is a web page.
+func statusAndReason(res *http.Response) string {
+	body, _ := io.ReadAll(io.LimitReader(res.Body, 4000)) // the status is enough
+	text := strings.Join(strings.Fields(string(body)), " ")
+	if text == "" || text[0] == '<' {
+		return res.Status
+	}
+	return fmt.Sprintf("%s (%#q)", res.Status, text)
 }
 
 // secure returns an error for a URL that is not https, because an attacker could replace the keys in transit. If the

@@ -1,13 +1,13 @@
 package front
 
 import (
+	"cmp"
 	"container/list"
 	"math"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
-	"runtime/metrics"
 	"sync"
 	"time"
 
@@ -19,10 +19,11 @@ import (
 // ConnLimiter limits a node's connections. It counts two kinds: plain HTTP connections, which the server reports
 // through ConnState, and sockets and streams, which call Acquire.
 type ConnLimiter struct {
-	limits  Limits
-	usage   *usage.Ledger // counts refusals by address; may be nil
-	proxies Proxies
-	now     func() time.Time
+	configured Limits // without defaults
+	limits     Limits
+	usage      *usage.Ledger // counts refusals by address; may be nil
+	proxies    Proxies
+	now        func() time.Time
 
 	refused   func(Refused)            // called when a connection is closed because of a limit
 	postponed func(wait time.Duration) // called when a client is told to come back because the node is busy or full
@@ -38,26 +39,26 @@ type ConnLimiter struct {
 	memory   int64
 	measured time.Time
 	measure  func() int64
+	peak     peak
+	refusals recentRefusals
 }
 
 // memoryEvery is the minimum interval between two measurements of memory use.
 const memoryEvery = 250 * time.Millisecond
 
 func newConnLimiter(l Limits, now func() time.Time) *ConnLimiter {
-	if l.Memory == 0 {
-		l.Memory = machine.Memory() / 100 * 85
-	}
-	return &ConnLimiter{
-		limits: l, now: now, measure: memoryInUse, refused: func(Refused) {}, most: math.MaxInt, http: newRequestConns(),
+	limiter := &ConnLimiter{
+		configured: l, limits: l.defaults(), now: now, measure: machine.HeldMemory, refused: func(Refused) {}, most: math.MaxInt, http: newRequestConns(),
 		sockets: make(map[netip.Addr]int), requests: newAddressConns(), postponed: func(time.Duration) {},
 	}
+	limiter.followMemory()
+	return limiter
 }
 
-// memoryInUse returns the amount of memory that counts against GOMEMLIMIT.
-func memoryInUse() int64 {
-	s := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
-	metrics.Read(s)
-	return int64(s[0].Value.Uint64() - s[1].Value.Uint64())
+// followMemory derives the limits that are not configured from the process's memory, which may change.
+func (l *ConnLimiter) followMemory() {
+	l.limits.Memory = cmp.Or(l.configured.Memory, machine.MemoryGuard())
+	l.limits.Sockets = cmp.Or(l.configured.Sockets, machine.Sockets(machine.Memory()))
 }
 
 // source64 returns the key for per-address limits: the IPv4 address, or the /64 prefix of an IPv6 address. All
@@ -67,7 +68,11 @@ func source64(remote string) netip.Addr {
 	if err != nil {
 		return netip.Addr{}
 	}
-	a := at.Addr().Unmap().WithZone("")
+	return sourceKey(at.Addr())
+}
+
+func sourceKey(a netip.Addr) netip.Addr {
+	a = a.Unmap().WithZone("")
 	if a.Is4() {
 		return a
 	}
@@ -93,16 +98,20 @@ func (l *ConnLimiter) Acquire(remote string) (ConnSlot, error) {
 	defer l.mu.Unlock()
 	switch {
 	case l.total >= min(l.limits.Sockets, socketsOf(l.most)):
+		l.refusals.sockets.Set(true)
 		wait := spread()
 		l.postponed(wait)
 		return ConnSlot{}, ErrConnections.After(wait)
 	case l.sockets[from] >= l.limits.PerAddress:
+		l.refusals.address.Set(true)
 		return ConnSlot{}, ErrAddress
 	case l.short(now):
+		l.refusals.memory.Set(true)
 		l.postponed(ErrMemory.RetryAfter)
 		return ConnSlot{}, ErrMemory
 	}
 	if ok, _ := l.rate.Take(now, l.limits.Handshakes); !ok {
+		l.refusals.handshakes.Set(true)
 		wait := l.nextTurn(now)
 		l.postponed(wait)
 		return ConnSlot{}, ErrConnections.With("too many new connections at once, try again").After(wait)
@@ -137,7 +146,9 @@ func (l *ConnLimiter) nextTurn(now time.Time) time.Duration {
 func (l *ConnLimiter) short(now time.Time) bool {
 	if age := now.Sub(l.measured); age >= memoryEvery || age < 0 {
 		l.memory, l.measured = l.measure(), now
+		l.followMemory()
 	}
+	l.peak.note(l.total, now)
 	return l.memory >= l.limits.Memory
 }
 
@@ -232,9 +243,9 @@ func (l *ConnLimiter) Sockets() int {
 
 // SetLimits replaces the limits Sockets, PerAddress and Handshakes. Connections that exceed a lowered limit stay open.
 func (l *ConnLimiter) SetLimits(to Limits) {
-	to = to.defaults()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.configured.Sockets, to = to.Sockets, to.defaults()
 	l.limits.Sockets, l.limits.PerAddress, l.limits.Handshakes = to.Sockets, to.PerAddress, to.Handshakes
 }
 

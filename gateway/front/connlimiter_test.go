@@ -13,7 +13,7 @@ import (
 
 func limiterFor(l Limits) (*ConnLimiter, *time.Time) {
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
-	return newConnLimiter(l.defaults(), func() time.Time { return now }), &now
+	return newConnLimiter(l, func() time.Time { return now }), &now
 }
 
 func TestTotalNumberOfSocketsIsLimited(t *testing.T) {
@@ -126,8 +126,8 @@ func TestMemoryGuard(t *testing.T) {
 	if _, err := l.Acquire("10.0.0.1:1"); err != nil {
 		t.Errorf("with memory again: %v", err)
 	}
-	if memoryInUse() < 1<<20 {
-		t.Errorf("%d bytes in use is not a reading of this process", memoryInUse())
+	if machine.HeldMemory() < 1<<20 {
+		t.Errorf("%d bytes in use is not a reading of this process", machine.HeldMemory())
 	}
 }
 

@@ -59,7 +59,7 @@ type Limits struct {
 	Handshakes  limit.Rate // rate of new sockets; default 1,000 per second for each CPU
 	Queries     limit.Rate // rate of reads by one user; default 10 per second, and ten times that for an application
 	TenantUsers int        // minimum number of users assumed for a tenant's publish budget; default 100
-	Memory      int64      // memory use in bytes at which new sockets are refused; default 85 % of what the process may use
+	Memory      int64      // bytes in use, without garbage, at which new sockets are refused; default 85 % of what the process may use
 }
 
 func (l Limits) defaults() Limits {
@@ -100,11 +100,12 @@ type Front struct {
 
 // New returns a Front. It does not validate c.
 func New(c Config) *Front {
+	conns := newConnLimiter(c.Limits, c.Now)
 	c.Limits, c.PingAfter = c.Limits.defaults(), cmp.Or(c.PingAfter, liveness.PingAfter)
 	if c.Usage == nil {
 		c.Usage = usage.NewLedger(c.Now, c.Actors.EachWatched)
 	}
-	f := &Front{Config: c, Conns: newConnLimiter(c.Limits, c.Now), seed: maphash.MakeSeed(), metrics: newCounts(c.Registerer)}
+	f := &Front{Config: c, Conns: conns, seed: maphash.MakeSeed(), metrics: newCounts(c.Registerer)}
 	f.Panics = panics.New(c.Log, f.metrics.panics.Inc, nil)
 	f.refused = ratelog.New(c.Log, c.Now)
 	f.SetOrigins(c.Origins)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/base/outbound"
 )
 
@@ -50,6 +51,21 @@ func (n *Notifier) Failure(key actors.EndpointKey) string {
 		return ""
 	}
 	return fmt.Sprintf("the receiver %s %s (failed calls in a row: %d)", k.failure.host, k.failure.last, k.failure.calls)
+}
+
+// Conditions returns the results of the receivers. A failure is only a warning, because any caller can name a receiver.
+func (n *Notifier) Conditions() (list []condition.Result) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	part, listed := condition.Part{Check: "webhooks"}, map[string]bool{}
+	for _, k := range n.subscriptions {
+		if f := k.failure; f.calls >= failingAfter && !listed[f.host] {
+			listed[f.host] = true
+			list = append(list, part.Warning("Tell the owner of the application, which the log names. The calls are repeated until the subscription ends.",
+				"The webhook receiver %s keeps failing: it %v", f.host, f.last))
+		}
+	}
+	return part.Worst(list...)
 }
 
 // failed records and logs a failed call.

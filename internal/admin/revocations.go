@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -62,7 +63,7 @@ func revocationReport(r *messages.Revocation) RevocationReport {
 }
 
 func (a *API) listRevocations(q *query) (*RevocationsReport, error) {
-	tenant, limit := parameter(q, "tenant", a.names.tenant), cmp.Or(q.number("limit", revocation.Max), maxRows)
+	tenant, limit := parameter(q, "tenant", a.names.tenant), cmp.Or(q.number("limit", math.MaxInt32), maxRows)
 	if err := cmp.Or(q.check(), a.actors.Ready()); err != nil {
 		return nil, err
 	}

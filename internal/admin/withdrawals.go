@@ -93,9 +93,6 @@ func issuedBefore(r *http.Request, now time.Time) (time.Time, error) {
 	return t, nil
 }
 
-// keptForOperators is the number of revocations that applications cannot use up.
-const keptForOperators = 1000
-
 // revokeForClient serves POST /v1/users/{user}/revoke. Only an operator can lift the revocation.
 func (a *API) revokeForClient(r *http.Request, id *auth.Identity, u presence.UserID) (UserTokensReport, error) {
 	if err := requireAdministrator(id, u, auth.PresenceReadWriteAll); err != nil {
@@ -106,9 +103,9 @@ func (a *API) revokeForClient(r *http.Request, id *auth.Identity, u presence.Use
 	_, next.Name, _ = id.ParseUser(r.PathValue("user")) // admitUserTokens has parsed it
 	if old := a.currentRevocation(next); old != nil {
 		next.From, next.Name, next.Reason = min(next.From, old.From), cmp.Or(old.Name, next.Name), cmp.Or(old.Reason, next.Reason)
-	} else if n := len(revocations.List()); n >= revocation.Max-keptForOperators {
+	} else if revocations.Exceeds(next, revocation.MaxForApplications) {
 		return UserTokensReport{}, messages.ErrBadRequest.With(fmt.Sprintf(
-			"there are %d revocations already: withdraw the user's tokens and sign no new ones, or have an operator lift some", n))
+			"there are %d revocations already: withdraw the user's tokens and sign no new ones, or have an operator lift some", revocation.MaxForApplications))
 	}
 	err := revocations.Write(r.Context(), next, false)
 	if replicated.InForce(err) {

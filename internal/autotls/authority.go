@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -150,10 +151,21 @@ func (a *authority) explain(err error) error {
 		advice = "a CAA record of " + a.host + " excludes this authority"
 	case acme.ProblemTypeRateLimited:
 		advice = "the authority's rate limit is reached: wait, and keep --acme-cache across restarts"
+		if strings.Contains(strings.ToLower(problem.Detail), "pause") { // Let's Encrypt has no type for this
+			advice = "the authority has paused orders for " + a.host + " after many failed validations: open port 443, and then follow its link to end the pause"
+		}
+	case acme.ProblemTypeUserActionRequired:
+		advice = "the authority needs something from you: follow its link"
 	case acme.ProblemTypeInvalidContact:
 		advice = "the authority refuses --acme-email"
 	case acme.ProblemTypeExternalAccountRequired:
 		advice = "the authority requires an external account, which is not supported: use another authority, or --tls-cert"
 	}
-	return &refusal{fmt.Sprintf("%s (it says %.400q)", advice, problem.Detail)}
+	for _, sub := range problem.Subproblems {
+		problem.Detail += "; " + sub.Detail
+	}
+	if problem.Instance != "" { // the page on which the operator has to act (RFC 8555, section 7.3.3)
+		problem.Detail += " " + problem.Instance
+	}
+	return &refusal{fmt.Sprintf("%s (it says %.4000q)", advice, problem.Detail)}
 }

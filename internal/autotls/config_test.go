@@ -8,6 +8,11 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"rollcall/internal/base/condition"
+	"rollcall/internal/base/condition/conditiontest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -55,4 +60,24 @@ func TestRetriesKeepToTheRateLimit(t *testing.T) {
 	if got := retryDelay(0, errors.New("the network is not up yet")); got > 5*time.Second {
 		t.Errorf("an unreachable authority is tried again after %s", got)
 	}
+}
+
+func TestLastingRefusalsNeverPauseTheName(t *testing.T) {
+	var delay, passed time.Duration
+	attempts := 0
+	for ; passed < 365*24*time.Hour; passed += delay {
+		attempts++
+		delay = max(retryDelay(delay, &refusal{}), backOff(attempts))
+	}
+	if attempts > 365+48 || delay != 24*time.Hour {
+		t.Errorf("%d attempts in a year, the last after %s", attempts, delay)
+	}
+}
+
+func TestPauseIsReportedWithItsWholeLink(t *testing.T) {
+	link := "https://portal.example/unpause?jwt=" + strings.Repeat("x", 900)
+	var r Renewer
+	r.status.Store(&Status{Err: newAuthority("", nil, "h", "").explain(acme.Problem{Type: acme.ProblemTypeRateLimited, Detail: "Please visit: " + link})})
+	conditiontest.Want(t, r.Conditions(), "certificates", condition.Failing, link)
+	conditiontest.Want(t, r.Conditions(), "certificates", condition.Failing, "follow its link")
 }

@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"rollcall/internal/base/condition"
 )
 
 // Renewer keeps a certificate valid. Only one call of Ensure or Run may be in progress; the other methods are safe for
@@ -56,6 +58,20 @@ func renewalTime(leaf *x509.Certificate) time.Time { return leaf.NotAfter.Add(-l
 
 // Status returns the current state.
 func (r *Renewer) Status() Status { return *r.status.Load() }
+
+// Conditions returns the result of the last attempt to obtain or store a certificate.
+func (r *Renewer) Conditions() []condition.Result {
+	s := r.Status()
+	result, state := condition.Part{Check: "certificates", Subject: "automatic HTTPS"}.OK(), "is missing"
+	if s.Certificate != nil {
+		state = "is valid until " + s.Certificate.Leaf.NotAfter.UTC().Format("2006-01-02 15:04 MST")
+	}
+	if s.Err != nil {
+		result = result.Failing(`Once the cause is mended, "rollcall reload" makes the node try again at once.`,
+			"The certificate for %s %s, and automatic HTTPS has failed: %v", s.Host, state, s.Err)
+	}
+	return []condition.Result{result}
+}
 
 // Ready returns an error while there is no certificate, or only an expired one.
 func (r *Renewer) Ready() error {
@@ -130,13 +146,21 @@ const checkEvery = 6 * time.Hour
 // Run calls Ensure whenever that is needed, until ctx is done.
 func (r *Renewer) Run(ctx context.Context) {
 	var delay time.Duration
+	var refusals int // since the last success
 	for {
 		r.followSuggestion(ctx)
 		err := r.Ensure(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if delay = retryDelay(delay, err); err != nil {
+		delay = retryDelay(delay, err)
+		if _, refused := errors.AsType[*refusal](err); refused {
+			refusals++
+			delay = max(delay, backOff(refusals))
+		}
+		if err == nil {
+			refusals = 0
+		} else {
 			r.log.Error("automatic HTTPS has failed; a reload tries again at once", "error", err, "next_attempt_in", delay)
 		}
 		select {
@@ -167,6 +191,12 @@ func (r *Renewer) followSuggestion(ctx context.Context) {
 		s.RenewAt = at
 		r.status.Store(&s)
 	}
+}
+
+// backOff returns the least wait after so many refusals. After about a day it grows to one attempt a day, which Let's
+// Encrypt allows for ever. It pauses a name that fails more often.
+func backOff(refusals int) time.Duration {
+	return time.Duration(min(max(refusals-24, 0), 24)) * time.Hour
 }
 
 // retryDelay returns the wait after an attempt that has ended with err, given the wait before it. It is 0 after a success.

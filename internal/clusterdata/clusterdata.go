@@ -4,9 +4,11 @@ package clusterdata
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/clusterdata/clusterhistory"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/apikey"
@@ -114,6 +116,11 @@ func (d *Data) load(c Config, now func() time.Time) (err error) {
 		return fmt.Errorf("load the calendar links and the reports of connectors: %w", err)
 	}
 	return nil
+}
+
+// Conditions returns the last results of all parts.
+func (d *Data) Conditions() []condition.Result {
+	return slices.Concat(d.Table.Conditions(), d.Revocations.Conditions(), d.Keys.Conditions(), d.Connectors.Conditions(), d.History.Conditions())
 }
 
 // NewerFeatures names the features in use that a member before cluster.DirectoryProtocol would ignore.

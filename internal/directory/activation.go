@@ -23,11 +23,20 @@ func (e *entry) lockOut() []byte {
 }
 
 func (e *entry) isLockOut() bool {
-	if !e.inactive {
+	if !e.inactive || e.source != Claims {
 		return false
 	}
 	p := e.person(presence.TenantID{}, 0)
 	return bytes.Equal(EncodePerson(&p), e.lockOut())
+}
+
+// Deleted reports whether only the placeholder of a user's entry is left.
+func (s *Snapshot) Deleted(id presence.UserID) bool {
+	if s.counts.Deleted == 0 {
+		return false
+	}
+	u := s.user(id)
+	return u.shown() != nil && u.shown().isLockOut()
 }
 
 // WasInactive reports whether p would replace an inactive entry, either one with the same user or one with the same

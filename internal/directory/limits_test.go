@@ -89,3 +89,15 @@ func TestDocumentedLimits(t *testing.T) {
 		t.Run(name, cross)
 	}
 }
+
+func TestDeletedPeopleLeaveRoom(t *testing.T) {
+	s := listOf(t, Person{})
+	s.counts.People = MaxPeople // too slow to fill
+	s, err := s.Apply(Change{Leavers: []presence.UserID{id(0)}, People: []Person{{User: id(1), Source: CSV}}})
+	if err != nil || !s.Deleted(id(0)) || !s.Gone(id(0)) || s.Deleted(id(1)) {
+		t.Fatalf("a leaver was not replaced in a full directory: %v", err)
+	}
+	if _, err := s.Apply(Change{People: []Person{{User: id(0), Source: CSV}}}); !errors.Is(err, ErrLimit) {
+		t.Errorf("the leaver's return to a full directory: %v", err)
+	}
+}

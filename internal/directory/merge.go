@@ -148,6 +148,9 @@ func (b *Builder) replaceEntry(was, is *entry) {
 		if e.part(partFormer) != "" {
 			s.renamed += n
 		}
+		if e.isLockOut() {
+			s.counts.Deleted += n
+		}
 		if e.inactive {
 			s.counts.Inactive += n
 		} else {

@@ -139,10 +139,14 @@ func parseGUID(s string) (g guid, ok bool) {
 type Counts struct {
 	People      int // the number of active people
 	Inactive    int
+	Deleted     int // the inactive entries that only keep a deleted or renamed user from signing in
 	Groups      int
 	Memberships int
 	BySource    [LDAP + 1]int // people, including inactive ones, indexed by Source
 }
+
+// Entries returns the number that MaxPeople limits.
+func (c Counts) Entries() int { return c.People + c.Inactive - c.Deleted }
 
 // Listed returns the number of people from listed sources, including inactive ones.
 func (c Counts) Listed() int { return c.People + c.Inactive - c.BySource[Claims] }

@@ -153,7 +153,7 @@ func checkLimits(before, after Counts) error {
 		noun                 string
 		before, after, limit int
 	}{
-		{"people", before.People + before.Inactive, after.People + after.Inactive, MaxPeople},
+		{"people", before.Entries(), after.Entries(), MaxPeople},
 		{"groups", before.Groups, after.Groups, MaxGroups},
 		{"memberships", before.Memberships, after.Memberships, MaxMemberships},
 	} {

@@ -283,6 +283,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 	n.drain = n.newDrain(c)
 	n.admin = n.newAdmin(c)
 	n.observe()
+	n.watchConditions(c)
 	n.files = openFiles()
 	n.keepFiles()
 	n.warnOfFileLimit(c.Limits.Sockets)

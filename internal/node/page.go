@@ -84,6 +84,13 @@ func (n *Node) simulateCompany(ctx context.Context) {
 	}
 }
 
+func (n *Node) probeProvider(ctx context.Context) {
+	defer n.panics.One("the probes of the identity provider")
+	if n.page.signIn != nil {
+		n.page.signIn.Run(ctx)
+	}
+}
+
 func (p page) close() {
 	if p.signIn != nil {
 		p.signIn.Close()

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"runtime"
 	"time"
 
 	"rollcall/internal/base/machine"
@@ -55,6 +56,8 @@ func (n *Node) startTasks(ctx context.Context, c *Config) {
 		}
 	})
 	n.wg.Go(func() { n.sampleHealth(ctx) })
+	n.wg.Go(func() { n.remeasureMemory(ctx) })
+	n.wg.Go(func() { n.probeProvider(ctx) })
 	n.wg.Go(func() { n.collectUsage(ctx) })
 	n.wg.Go(func() { n.simulateCompany(ctx) })
 	n.wg.Go(func() { n.enforceRevocations(ctx) })
@@ -237,6 +240,19 @@ const (
 	// shedBytes is the size of the queue that an endpoint may keep when memory is scarce.
 	shedBytes = 16 << 10
 )
+
+// remeasureMemory collects garbage while connections are refused for memory. A node that refuses work allocates little,
+// so it would take minutes to notice that memory has become free. Slow collections are made less often.
+func (n *Node) remeasureMemory(ctx context.Context) {
+	defer n.panics.One("the measurement of memory")
+	for wait := memoryEvery; pause.For(ctx, wait) == nil; {
+		began := time.Now()
+		if machine.HeldMemory() >= n.Front.Conns.Limits().Memory {
+			runtime.GC()
+		}
+		wait = min(max(memoryEvery, 20*time.Since(began)), time.Minute)
+	}
+}
 
 // memoryGuard drops the largest endpoint queues before the process runs out of memory. Nothing is lost, because the
 // queues hold only states, which can be read again.

@@ -16,6 +16,7 @@ type saver struct {
 	unsaved rowSet
 	running *attempt // nil if no goroutine stores rows
 	next    *attempt // follows running; nil if nobody has asked for it
+	err     error    // of the last attempt
 }
 
 // attempt is one attempt to store the rows that were unsaved at its start.
@@ -29,6 +30,16 @@ func (v *saver) pending() rowSet {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.unsaved
+}
+
+// failure returns why rows are unsaved, or nil.
+func (v *saver) failure() error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.unsaved.len() == 0 {
+		return nil
+	}
+	return v.err
 }
 
 // enqueue begins to store rows. A large kind without a disk keeps them among the unsaved ones.
@@ -81,7 +92,7 @@ func (s *Section) storeAll(ctx context.Context) {
 			s.table.cfg.StoreFailed()
 		}
 		v.mu.Lock()
-		switch {
+		switch v.err = a.err; {
 		case a.err != nil:
 		case v.unsaved == a.rows:
 			v.unsaved = rowSet{}

@@ -95,9 +95,11 @@ func (s *Service) begin(ctx context.Context, login *messages.PageLogin, answer u
 	}
 	token, err := choose(ctx, granted, s.accept)
 	if err != nil {
+		s.provider.recordRefusal(err, "")
 		return nil, err
 	}
 	if granted.refresh == "" {
+		s.provider.record(failing(checkClient, errNoRefreshToken))
 		return nil, errNoRefreshToken
 	}
 	session := &messages.PageSession{
@@ -107,7 +109,13 @@ func (s *Service) begin(ctx context.Context, login *messages.PageLogin, answer u
 	// The page's first token comes from a renewal. If the provider refuses renewals, the cause is shown now.
 	renewed := s.renewer.ask(ctx, &messages.UsePageSession{Session: session})
 	if renewed.Session == nil {
+		if err := renewed.Failure.Err(); errors.Is(err, errSignedOut) {
+			s.provider.record(failing(checkClient, err))
+		}
 		return nil, renewed.Failure.Err()
+	}
+	if renewed.Token != "" {
+		s.provider.outcomes.succeeded()
 	}
 	s.learn(ctx, token, granted)
 	return renewed.Session, nil

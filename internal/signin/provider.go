@@ -35,6 +35,7 @@ type provider struct {
 	now        func() time.Time
 	client     *http.Client
 	discovered atomic.Pointer[discovery]
+	outcomes   outcomes
 }
 
 // discovery is the provider's description of itself.
@@ -53,7 +54,7 @@ type grant struct {
 }
 
 func newProvider(c Config, now func() time.Time) *provider {
-	return &provider{config: c, now: now, client: &http.Client{
+	return &provider{config: c, now: now, outcomes: outcomes{doubted: make(chan struct{}, 1), visited: make(chan struct{}, 1)}, client: &http.Client{
 		Timeout:       providerTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // requests carry secrets
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},    // a refresh must not fail on a stale connection
@@ -83,7 +84,7 @@ func (p *provider) discover(ctx context.Context) (*discovery, error) {
 	case last != nil:
 		return last, nil
 	}
-	return nil, errUnavailable.With(fmt.Sprintf("the provider %s cannot be used: %.300v", p.config.Issuer, err))
+	return nil, errUnavailable.With(fmt.Sprintf("the provider %s cannot be used: %.4000v", p.config.Issuer, err))
 }
 
 func (p *provider) fetchDiscovery(ctx context.Context) (d *discovery, err error) {
@@ -107,11 +108,13 @@ func (p *provider) fetchDiscovery(ctx context.Context) (d *discovery, err error)
 func (p *provider) oauth(ctx context.Context) (*oauth2.Config, *discovery, error) {
 	d, err := p.discover(ctx)
 	if err != nil {
+		p.outcomes.doubt()
 		return nil, nil, err
 	}
 	c := &oauth2.Config{ClientID: p.config.ClientID, Endpoint: d.oidc.Endpoint(), RedirectURL: p.config.RedirectURI(), Scopes: d.scopes(p.config.Scopes)}
 	if p.config.Secret != nil {
 		if c.ClientSecret, err = p.config.Secret(); err != nil {
+			p.outcomes.doubt()
 			return nil, nil, errUnavailable.With(err.Error())
 		}
 	}
@@ -145,6 +148,7 @@ func (p *provider) authorizationURL(ctx context.Context, login *messages.PageLog
 	if err != nil {
 		return "", err
 	}
+	signal(p.outcomes.visited)
 	var options []oauth2.AuthCodeOption
 	for name := range p.config.Parameters {
 		options = append(options, oauth2.SetAuthURLParam(name, p.config.Parameters.Get(name)))
@@ -158,15 +162,23 @@ func (p *provider) exchange(ctx context.Context, code string, login *messages.Pa
 	if err != nil {
 		return grant{}, err
 	}
-	g, err := p.grantOf(c.Exchange(oidc.ClientContext(ctx, p.client), code, oauth2.VerifierOption(login.Verifier)))
+	answer, err := c.Exchange(oidc.ClientContext(ctx, p.client), code, oauth2.VerifierOption(login.Verifier))
+	p.recordAnswer(err, false)
+	g, err := p.grantOf(answer, err)
 	if err != nil {
 		return g, err
 	}
 	id, err := p.verify(ctx, g.id)
 	if _, cause, ok := strings.Cut(fmt.Sprint(err), "failed to verify signature: fetching keys "); ok { // the library does not wrap it
-		return g, errUnavailable.With(fmt.Sprintf("the provider's keys cannot be fetched: %.300s", cause))
+		err = errUnavailable.With(fmt.Sprintf("the provider's keys cannot be fetched: %.4000s", cause))
 	} else if err != nil {
-		return g, errSignedOut.With(fmt.Sprintf("the provider's ID token is not valid: %.300v", err))
+		err = errSignedOut.With(fmt.Sprintf("the provider's ID token is not valid: %.4000v", err))
+	}
+	if err != nil {
+		if g.id != "" && ctx.Err() == nil { // a browser can ask for no ID token, or hang up
+			p.record(failing("Check the provider's keys, the node's clock and --page-client-id.", err))
+		}
+		return g, err
 	}
 	if id.Nonce != login.Nonce {
 		return g, errSignedOut.With("the provider's ID token has the nonce of another sign-in")
@@ -180,7 +192,9 @@ func (p *provider) refresh(ctx context.Context, token string) (grant, error) {
 	if err != nil {
 		return grant{}, err
 	}
-	return p.grantOf(refreshtoken.Redeem(oidc.ClientContext(ctx, p.client), c, token))
+	answer, err := refreshtoken.Redeem(oidc.ClientContext(ctx, p.client), c, token)
+	p.recordAnswer(err, true)
+	return p.grantOf(answer, err)
 }
 
 // lasting lists the token endpoint's error codes that are not about the user, and so do not end a session. For example,
@@ -194,7 +208,7 @@ func (p *provider) grantOf(t *oauth2.Token, err error) (grant, error) {
 	}
 	e, answered := errors.AsType[*oauth2.RetrieveError](err)
 	if !answered {
-		return grant{}, errUnavailable.With(fmt.Sprintf("the provider does not answer: %.300v", err))
+		return grant{}, errUnavailable.With(fmt.Sprintf("the provider does not answer: %.4000v", err))
 	}
 	text := p.explain(cmp.Or(e.ErrorCode, e.Response.Status), e.ErrorDescription)
 	if status := e.Response.StatusCode; status > http.StatusForbidden || slices.Contains(lasting, e.ErrorCode) {
@@ -207,7 +221,7 @@ func (p *provider) grantOf(t *oauth2.Token, err error) (grant, error) {
 func (p *provider) explain(code, description string) string {
 	text := fmt.Sprintf("the provider answers %.60s", code)
 	if description != "" {
-		text += fmt.Sprintf(" (%.400s)", strings.Join(strings.Fields(description), " "))
+		text += fmt.Sprintf(" (%.4000s)", strings.Join(strings.Fields(description), " "))
 	}
 	mentions := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(code+" "+description, word) })

@@ -141,7 +141,8 @@ func (s *Service) renew(ctx context.Context, st *state, m request) (pageToken, e
 	st.session.Renewals++
 	st.session.RefreshToken = granted.refresh
 	token, err := choose(ctx, granted, s.accept)
-	if err == nil {
+	if s.provider.recordRefusal(err, st.session.User); err == nil {
+		s.provider.outcomes.succeeded()
 		err = s.checkUser(st.session, token)
 	}
 	if err != nil {

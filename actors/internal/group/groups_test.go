@@ -14,6 +14,8 @@ import (
 	"rollcall/actors/internal/group"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/condition"
+	"rollcall/internal/base/condition/conditiontest"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/groupcount"
 	"rollcall/internal/testkit"
@@ -244,7 +246,7 @@ func TestGroupFramesArePacedAndBounded(t *testing.T) {
 func TestGroupLimitsOfAGateway(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
 		GroupsOf(w.System).Close()
-		*testkit.Field[*group.Service](w.System, "groups") = group.Start(group.Config{Env: EnvOf(w.System), Observer: &GatewayOf(w.System).Observer, Limits: group.Limits{People: 6, Memberships: 9, Rows: 100}})
+		*testkit.Field[*group.Service](w.System, "groups") = group.Start(group.Config{Env: EnvOf(w.System), Observer: &GatewayOf(w.System).Observer, Limits: func() group.Limits { return group.Limits{People: 6, Memberships: 9, Rows: 100, Rooms: 1} }})
 		users := crowdOf(8)
 		s := newStaff(t, users, w)
 		first, second, same := s.team("first", users[:4]...), s.team("second", users[4:]...), s.team("same", users[:4]...)
@@ -257,9 +259,11 @@ func TestGroupLimitsOfAGateway(t *testing.T) {
 		}
 		a, b := w.Board(Bob).Show(first, groupcount.Window{Size: 40}), w.Board(Bob).Show(same, groupcount.Window{})
 		Wait(groupSoon)
+		conditiontest.Want(t, w.Conditions(), "groups", condition.Warning, "8 of at most 9")
 		if err := w.Board(Bob).Watch(actors.GroupRequest{Name: "a", Group: first, Window: groupcount.Window{Size: 40}}); !errors.Is(err, messages.ErrOverloaded) {
 			t.Errorf("too many rows: %v", err)
 		}
+		conditiontest.Want(t, w.Conditions(), "groups", condition.Failing, "more memory")
 		if !refused(s.team("third", users[:2]...)) {
 			t.Error("too many memberships were accepted")
 		}
@@ -272,6 +276,8 @@ func TestGroupLimitsOfAGateway(t *testing.T) {
 		if refused(second) {
 			t.Error("a group without watches has not made room")
 		}
+		Wait(condition.Hold)
+		conditiontest.Want(t, w.Conditions(), "groups", condition.OK, "")
 	})
 }
 

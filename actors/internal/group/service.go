@@ -20,6 +20,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/room"
 	"rollcall/cluster"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/groupcount"
 	"rollcall/presence"
@@ -59,7 +60,7 @@ func LimitsFor(memory int64) Limits {
 type Config struct {
 	Env      *env.Env
 	Observer *endpoint.Observer
-	Limits   Limits
+	Limits   func() Limits // returns the current limits
 }
 
 // Service serves the group watches of one gateway.
@@ -67,11 +68,14 @@ type Service struct {
 	env      *env.Env
 	observer *endpoint.Observer
 	rooms    *room.Service
-	limits   Limits
+	limits   func() Limits
 	rows     atomic.Int64 // the sum of the costs of all requests
 	wake     chan struct{}
 	stop     context.CancelFunc
 	running  sync.WaitGroup
+
+	people, memberships atomic.Int64 // the size of tally, for other goroutines
+	refused             condition.Recent[bool]
 
 	mu        sync.Mutex
 	scheduled map[*Viewer]struct{} // viewers whose requests have changed
@@ -110,7 +114,7 @@ func Start(c Config) *Service {
 		env: c.Env, observer: c.Observer, limits: c.Limits, wake: make(chan struct{}, 1), stop: stop,
 		tenants: map[presence.TenantID]*tenant{},
 	}
-	s.rooms = room.NewService(c.Env, roomPeople{s}, c.Limits.Rooms)
+	s.rooms = room.NewService(c.Env, roomPeople{s}, func() int { return c.Limits().Rooms })
 	s.running.Go(func() {
 		defer s.env.Panics.All("the watches of groups")
 		s.run(ctx)
@@ -200,6 +204,9 @@ func (s *Service) onTick() {
 		}
 	}
 	s.updateAll(s.viewers)
+	people, memberships := s.tally.Size()
+	s.people.Store(int64(people))
+	s.memberships.Store(int64(memberships))
 }
 
 // takeRequests makes the watches of the scheduled viewers match their requests.
@@ -303,6 +310,7 @@ func (s *Service) load(g *group) error {
 	}
 	if !s.fits(g, members) {
 		if s.dropUnwatched(g); !s.fits(g, members) {
+			s.refused.Set(true)
 			return errFull
 		}
 	}
@@ -326,10 +334,10 @@ func membersOf(d *directory.Snapshot, id string) ([]presence.UserID, error) {
 // fits reports whether the limits allow g to have these members.
 func (s *Service) fits(g *group, members []presence.UserID) bool {
 	people, memberships := s.tally.Size()
-	if memberships-g.Len()+len(members) > s.limits.Memberships {
+	if memberships-g.Len()+len(members) > s.limits().Memberships {
 		return false
 	}
-	return people+len(members) <= s.limits.People || people+s.tally.Strangers(members) <= s.limits.People
+	return people+len(members) <= s.limits().People || people+s.tally.Strangers(members) <= s.limits().People
 }
 
 // dropUnwatched frees memory by dropping every group that has no watch, except keep.

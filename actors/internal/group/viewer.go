@@ -183,8 +183,9 @@ func (v *Viewer) admit(r *Request) error {
 	if err := r.fitsBeside(v.wanted); err != nil {
 		return err
 	}
-	if more := r.cost() - v.wanted[r.Name].cost(); v.service.rows.Add(more) > v.service.limits.Rows && more > 0 {
+	if more := r.cost() - v.wanted[r.Name].cost(); v.service.rows.Add(more) > v.service.limits().Rows && more > 0 {
 		v.service.rows.Add(-more)
+		v.service.refused.Set(true)
 		return errFull
 	}
 	return nil

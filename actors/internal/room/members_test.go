@@ -11,6 +11,8 @@ import (
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/room"
+	"rollcall/internal/base/condition"
+	"rollcall/internal/base/condition/conditiontest"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -340,5 +342,18 @@ func TestOnePersonLeavesFewEntriesBehind(t *testing.T) {
 		if got := nodes[1].Metric("rollcall_room_entries"); got != 20 {
 			t.Errorf("%v entries wait for him", got)
 		}
+	})
+}
+
+func TestFullNodeIsReported(t *testing.T) {
+	withAda(t, func(t *testing.T, nodes []*PeerNode, _ *guest) {
+		rooms := *testkit.Field[*room.Service](GroupsOf(nodes[0].System), "rooms")
+		*testkit.Field[func() int](rooms, "capacity") = func() int { return 2 }
+		bob := connect(t, nodes[0], "bob").enter("another")
+		Wait(time.Second)
+		bob.wasRefused(messages.ErrOverloaded)
+		conditiontest.Want(t, nodes[0].Conditions(), "rooms", condition.Failing, "more memory")
+		*testkit.Field[func() int](rooms, "capacity") = func() int { return 100 }
+		conditiontest.Want(t, nodes[0].Conditions(), "rooms", condition.OK, "")
 	})
 }

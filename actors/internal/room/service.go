@@ -2,12 +2,14 @@ package room
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
+	"rollcall/internal/base/condition"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -26,7 +28,9 @@ const (
 type Service struct {
 	env      *env.Env
 	states   People
-	capacity int
+	capacity func() int
+	used     atomic.Int64 // the number of rooms and entries, for other goroutines
+	refused  condition.Recent[bool]
 	wake     chan struct{}
 
 	mu    sync.Mutex
@@ -55,7 +59,7 @@ type inbox struct {
 }
 
 // NewService returns a Service that holds at most capacity rooms and entries, and registers it with the node.
-func NewService(e *env.Env, states People, capacity int) *Service {
+func NewService(e *env.Env, states People, capacity func() int) *Service {
 	s := &Service{env: e, states: states, capacity: capacity, wake: make(chan struct{}, 1)}
 	s.reset()
 	cluster.Handle(e.Node, func(_ string, m *messages.RoomNews, _ func(proto.Message)) {
@@ -204,14 +208,26 @@ func (s *Service) Tick() {
 		}
 	}
 	s.updateAll(now)
+	s.used.Store(int64(len(s.rooms) + s.entries))
 	if s.tick++; s.Idle() {
 		s.reset()
 	}
 }
 
+// Condition returns the result of the budget for rooms. It may be called from any goroutine.
+func (s *Service) Condition() condition.Result {
+	used, capacity := int(s.used.Load()), s.capacity()
+	if s.refused.Get() && condition.Near(used, capacity) {
+		used = capacity
+	}
+	return condition.Part{Check: "rooms"}.Budget(used, capacity, "rooms and entries in rooms",
+		"Give the nodes more memory, from which the limit follows, or let clients enter fewer rooms. More nodes help little, since each holds whole rooms.")
+}
+
 // open returns a room, and opens it if necessary. It returns an error if the gateway can take no further visit.
 func (s *Service) open(tenant presence.TenantID, name string, now time.Time) (*room, error) {
-	if len(s.rooms)+s.entries >= s.capacity {
+	if len(s.rooms)+s.entries >= s.capacity() {
+		s.refused.Set(true)
 		return nil, errNodeFull
 	}
 	address := Address(tenant, name)

@@ -35,3 +35,19 @@ func conditionRisks(n Node) (risks []string) {
 	}
 	return risks
 }
+
+// reportsConditions is false for releases up to 1.0.0, whose failures are only in their other figures.
+func reportsConditions(n Node) bool { return len(n.Figures.Conditions) > 0 }
+
+// Result returns the result of the last fetch of the issuer's keys. node begins the sentence.
+func (i Issuer) Result(node string) condition.Result {
+	part, effect := condition.Part{Check: "issuers", Subject: i.URL}, "uses the keys that it has saved"
+	if i.Error == "" {
+		return part.OK()
+	}
+	if i.Keys == 0 {
+		effect = "refuses its tokens"
+	}
+	return part.Failing("Check the identity provider and the way to it. The node tries again by itself.",
+		"%s cannot fetch the keys of %s, and %s: %s", node, i.URL, effect, i.Error)
+}

@@ -168,9 +168,9 @@ func (j *judgement) checkGone(n Node) {
 	m, short := j.absent[n.ID]
 	switch {
 	case short && n.State == Left:
-		j.add("members", Degraded, "Start it again. If it will not come back, "+forget, "%s left %s ago.", n.Label(), span(j.Now.Sub(m.Since)))
+		j.add("members", Degraded, "Start it again, and keep its disk unless its drain has succeeded. If it will not come back, "+forget, "%s left %s ago.", n.Label(), span(j.Now.Sub(m.Since)))
 	case short:
-		j.add("members", Degraded, "Start it or mend the network. If it will not come back, "+forget,
+		j.add("members", Degraded, "Start it or mend the network, and keep its disk. If it will not come back, "+forget,
 			"%s has been dead or cut off for %s.", n.Label(), span(j.Now.Sub(m.Since)))
 	case n.State == Dead:
 		j.add("members", Note, "To remove it from the list, "+forget, "%s is dead, and another node has taken its place.", n.Label())
@@ -302,6 +302,7 @@ func (j *judgement) checkRenewal(n Node) {
 	const retry = `The node keeps trying. Once the cause is mended, "rollcall reload" makes it try at once.`
 	r, left := n.Figures.Renewal, n.Figures.Certificates["public"].Sub(j.Now)
 	switch {
+	case r.Error != "" && reportsConditions(n):
 	case r.Error != "" && left > 0:
 		j.add("certificates", Degraded, retry, "The certificate for %s expires in %s, and automatic HTTPS has failed: %s.", r.Host, span(left), r.Error)
 	case r.Error != "": // the reason why the node is not ready has the cause
@@ -356,15 +357,9 @@ func (j *judgement) checkIssuers() {
 	for _, n := range gateways {
 		for _, issuer := range n.Figures.Issuers {
 			trusting[issuer.URL] = append(trusting[issuer.URL], n)
-			if issuer.Error == "" {
-				continue
+			if r := issuer.Result(n.Label()); issuer.Error != "" && !reportsConditions(n) {
+				j.add(r.Check, Degraded, r.Remedy, "%s", r.Cause)
 			}
-			effect := "uses the keys that it has saved"
-			if issuer.Keys == 0 {
-				effect = "refuses its tokens"
-			}
-			j.add("issuers", Degraded, "Check the identity provider and the way to it. The node tries again by itself.",
-				"%s cannot fetch the keys of %s, and %s: %s.", n.Label(), issuer.URL, effect, issuer.Error)
 		}
 	}
 	for _, url := range sortedKeys(trusting) {

@@ -7,8 +7,10 @@ package clusterhistory
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
+	"syscall"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -16,6 +18,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/replicated/policy"
 	"rollcall/messages"
 	"rollcall/panics"
@@ -52,6 +55,7 @@ type Service struct {
 	cfg      Config
 	requests chan request
 	warnings *ratelog.Log
+	failure  condition.Recent[error]
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 }
@@ -127,7 +131,19 @@ func (s *Service) writeFiles(ctx context.Context) {
 	}
 }
 
+// Conditions returns the last result of the history's files.
+func (s *Service) Conditions() []condition.Result {
+	r := condition.Part{Check: "store", Subject: "history"}.OK()
+	if err := s.failure.Get(); err != nil {
+		r = r.Failing("Look at the node's disk, and at the folder history in its data directory. Presence is not affected.", "The history cannot be read or written: %v", err)
+	}
+	return []condition.Result{r}
+}
+
 func (s *Service) warn(err error) {
+	if errors.As(err, new(syscall.Errno)) { // other errors are about one request
+		s.failure.Set(err)
+	}
 	if err != nil {
 		s.warnings.Warn(s.cfg.Node.ID, "the history cannot be read or written; presence is not affected", "error", err)
 	}

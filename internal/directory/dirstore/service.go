@@ -69,6 +69,7 @@ func Open(c Config) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the directories: %w", err)
 	}
+	c.Table.UseDeleted(func(u presence.UserID) bool { return s.Of(u.Tenant).Deleted(u) })
 	return s, nil
 }
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/base/condition"
+	"rollcall/internal/base/condition/conditiontest"
 	"rollcall/internal/directory"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
@@ -334,6 +336,7 @@ var limitRows = map[string]func(*testing.T){
 		for n := range 9_998 {
 			tenants[presence.TenantID{9, byte(n), byte(n >> 8)}] = tenants[home]
 		}
+		conditiontest.Want(t, ms[0].Conditions(), "directory", condition.Warning, "9999 of at most 10000")
 		for i, want := range []error{nil, directory.ErrLimit} {
 			if err := ms[0].SetEnabled(t.Context(), presence.TenantID{2, byte(i)}, true); !errors.Is(err, want) {
 				t.Errorf("got %v, want %v", err, want)

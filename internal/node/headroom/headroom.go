@@ -1,22 +1,29 @@
 // Package headroom adapts the garbage collector's headroom to the rate of allocation. By default Go lets the heap grow to
-// twice its live size, although a node with many quiet connections makes little garbage. The package changes a setting
-// of the whole process, so only a program's main path may run it.
+// twice its live size, although a node with many quiet connections makes little garbage. It also keeps the collector's goal
+// below the memory at which a node refuses connections, so that the live heap is measured before it gets there. The
+// package changes a setting of the whole process, so only a program's main path may run it.
 package headroom
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
 	"time"
+
+	"rollcall/internal/base/machine"
 )
 
 const (
 	// The bounds of the headroom, in percent of the live heap. The upper one is Go's default.
 	least = 25
 	most  = 100
+	// tightest is the headroom of a node whose memory is nearly full. With less, it would do little but collect.
+	tightest = 10
 	// busyRate is the rate of allocation, in bytes a second for each CPU, from which the headroom is greatest. A collection
 	// delays deliveries, and takes about a second for each GiB and CPU. So below this rate it runs for about 0.3 % of the
 	// time, which keeps it out of the 99th percentile.
@@ -46,24 +53,34 @@ func (r *rule) next(rate float64) (percent int, release bool) {
 	return percent, release
 }
 
-// Run adapts the headroom until ctx is done, and then restores it. It returns at once if the variable GOGC is set.
+// fit lowers a headroom so that the collector's goal stays below guard.
+func fit(percent int, held, guard int64) int {
+	return int(min(int64(percent), max((guard-held)*100/held, tightest)))
+}
+
+// Run adapts the headroom until ctx is done, and then restores it. If the variable GOGC is set, it only lowers that
+// headroom where memory is short.
 func Run(ctx context.Context) {
-	if os.Getenv("GOGC") != "" {
-		return
+	before, fixed := debug.SetGCPercent(most), 0
+	defer debug.SetGCPercent(before)
+	if before < 0 { // GOGC=off
+		fixed = math.MaxInt32
+	} else if os.Getenv("GOGC") != "" {
+		fixed = before
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(most))
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	adapt(ctx, tick.C)
+	adapt(ctx, tick.C, fixed)
 }
 
 // adapt samples the rate at each tick. It also looks after each collection, because a burst of logins would otherwise
-// cause about ten of them before the next tick.
-func adapt(ctx context.Context, ticks <-chan time.Time) {
+// cause about ten of them before the next tick. Unless fixed is 0, it replaces the headroom that the rate gives.
+func adapt(ctx context.Context, ticks <-chan time.Time, fixed int) {
 	var r rule
+	percent := most
 	inForce, before, at, collected := most, allocated(), time.Now(), nextCollection()
 	for {
-		percent, release, cpus := inForce, false, float64(runtime.GOMAXPROCS(0))
+		release, cpus := false, float64(runtime.GOMAXPROCS(0))
 		select {
 		case <-ctx.Done():
 			return
@@ -76,11 +93,11 @@ func adapt(ctx context.Context, ticks <-chan time.Time) {
 			percent, release = r.next(float64(total-before) / now.Sub(at).Seconds() / cpus)
 			before, at = total, now
 		}
-		if percent != inForce { // the call stops the world
-			debug.SetGCPercent(percent)
-			inForce = percent
+		if next := fit(cmp.Or(fixed, percent), machine.HeldMemory(), machine.MemoryGuard()); next != inForce { // the call stops the world
+			debug.SetGCPercent(next)
+			inForce = next
 		}
-		if release {
+		if release && fixed == 0 {
 			debug.FreeOSMemory()
 		}
 	}

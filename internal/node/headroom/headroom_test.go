@@ -43,11 +43,19 @@ func TestBurstGetsTheHeadroomBeforeTheNextSample(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	ticks := make(chan time.Time)
-	running.Go(func() { adapt(ctx, ticks) })
+	running.Go(func() { adapt(ctx, ticks, 0) })
 	ticks <- time.Now().Add(time.Hour)
 	testkit.Eventually(t, "a calm process has the least headroom", func() bool { return gcPercent() == least })
 	testkit.Eventually(t, "a burst has the most", func() bool {
 		runtime.KeepAlive(make([]byte, busyRate*runtime.GOMAXPROCS(0)))
 		return gcPercent() == most
 	})
+}
+
+func TestCollectorAimsBelowTheGuard(t *testing.T) {
+	for held, want := range map[int64]int{100: most, 500: 70, 800: tightest, 900: tightest} {
+		if got := fit(most, held, 850); got != want {
+			t.Errorf("with %d of 850 bytes held, the headroom is %d %%, want %d %%", held, got, want)
+		}
+	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/base/condition"
+	"rollcall/internal/base/condition/conditiontest"
 	"rollcall/internal/base/order"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
@@ -125,6 +127,7 @@ var limitRows = map[string]func(*testing.T){
 			}
 			wantRefusal(t, k, owner, "extra", "revoke one first")
 		}
+		conditiontest.Want(t, k.Conditions(), "keys", condition.Failing, "1000 valid API keys")
 	},
 	"kept-keys": func(t *testing.T) {
 		k := newKeys(t)

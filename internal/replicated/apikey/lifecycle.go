@@ -137,16 +137,7 @@ func (k *Keys) checkRoom(holder presence.UserID, name string, now time.Time) err
 }
 
 func (k *Keys) tenantIsFull(tenant presence.TenantID) bool {
-	if k.rows.Len() < MaxPerTenant {
-		return false
-	}
-	own := 0
-	for key := range k.All() {
-		if presence.TenantID(key.Tenant) == tenant {
-			own++
-		}
-	}
-	return own >= MaxPerTenant
+	return k.rows.Len() >= MaxPerTenant && k.usage()[tenant].all >= MaxPerTenant
 }
 
 func randomText(length int) string {

@@ -184,16 +184,18 @@ func (s *Store) planLink(u presence.UserID, address, mail string) (*row, error) 
 }
 
 func (s *Store) tenantIsFull(tenant presence.TenantID) bool {
-	if s.links.Len() < MaxTenantLinks {
-		return false
-	}
-	own := 0
-	for r := range scan(s.links, tenantPrefix(LinkPrefix, tenant)) {
-		if r.link != nil {
-			own++
+	return s.links.Len() >= MaxTenantLinks && s.countLinks(tenantPrefix(LinkPrefix, tenant))[tenant] >= MaxTenantLinks
+}
+
+// countLinks counts the links whose keys begin with prefix, without those of deleted people.
+func (s *Store) countLinks(prefix []byte) map[presence.TenantID]int {
+	counts := map[presence.TenantID]int{}
+	for r := range scan(s.links, prefix) {
+		if r.link != nil && !s.table.Departed(presence.UserID{Tenant: r.tenant(), MRI: r.link.User}) {
+			counts[r.tenant()]++
 		}
 	}
-	return own >= MaxTenantLinks
+	return counts
 }
 
 // RemoveLink removes a user's link on all nodes. Removing it again is no error. The removal of a link that this node does

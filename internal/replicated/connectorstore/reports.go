@@ -106,8 +106,9 @@ func eraseProblems(item *replicated.Item, erasedAt func(presence.UserID) uint64)
 	return replicated.Successor(r.Row, encode(list))
 }
 
-func (s *Store) checkRoom(tenant presence.TenantID, key []byte) error {
-	now, recent, kept := s.now(), 0, 0
+// countProcesses counts the reports of a tenant, except the one with the given key.
+func (s *Store) countProcesses(tenant presence.TenantID, key []byte) (recent, kept int) {
+	now := s.now()
 	for r := range scan(s.reports, tenantPrefix(ReportPrefix, tenant)) {
 		if bytes.Equal(r.Key, key) {
 			continue
@@ -116,7 +117,11 @@ func (s *Store) checkRoom(tenant presence.TenantID, key []byte) error {
 			recent++
 		}
 	}
-	if recent >= MaxProcesses || kept >= MaxKeptProcesses {
+	return recent, kept
+}
+
+func (s *Store) checkRoom(tenant presence.TenantID, key []byte) error {
+	if recent, kept := s.countProcesses(tenant, key); recent >= MaxProcesses || kept >= MaxKeptProcesses {
 		return messages.ErrBadRequest.With(fmt.Sprintf(
 			"too many processes report: a tenant may have %d within 20 minutes and %d within a week, counted for each connector", MaxProcesses, MaxKeptProcesses))
 	}

@@ -20,14 +20,12 @@ import (
 	"rollcall/presence"
 )
 
-// Max is the largest number of revocations in a cluster, not counting lifted ones.
-const Max = 10_000
-
 // Prefix begins the key of a revocation's row, which messages.Revocation.Key completes.
 const Prefix = 'R'
 
 // Revocations is this node's copy of all token revocations. Its methods are safe for concurrent use.
 type Revocations struct {
+	table   *replicated.Table
 	rows    *replicated.Section
 	now     func() time.Time
 	changed chan struct{}
@@ -46,7 +44,7 @@ type Revocations struct {
 
 // Load adds the stored revocations to the table. If disk is nil, they are kept only in memory.
 func Load(table *replicated.Table, disk *persistence.Store, now func() time.Time) (v *Revocations, err error) {
-	v = &Revocations{now: now, changed: make(chan struct{}, 1)}
+	v = &Revocations{table: table, now: now, changed: make(chan struct{}, 1)}
 	v.rows, err = table.Add(replicated.Kind{
 		Prefix: Prefix, Protocol: cluster.SurveyProtocol, Decode: decode, Resolve: resolve, Storage: storage(disk),
 		Expires: func(item *replicated.Item) time.Time { return Of(item).SpentAt() },
@@ -267,7 +265,7 @@ func (v *Revocations) stamp(tx *replicated.Tx, r *messages.Revocation) error {
 	switch old := Of(v.rows.Get(keyOf(r))); {
 	case r.Lifted && old == nil:
 		return messages.ErrBadRequest.With("this node knows no such revocation")
-	case !r.Lifted && (old == nil || old.Lifted) && v.rows.Len() >= Max && len(v.List()) >= Max:
+	case v.Exceeds(r, Max):
 		return messages.ErrBadRequest.With(fmt.Sprintf("there are %d revocations already: lift one first", Max))
 	}
 	tx.After(keyOf(r))

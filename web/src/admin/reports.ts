@@ -44,6 +44,12 @@ export interface Figures {
   deliveries: number;
   latency: { count: number; p50Ms: number; p95Ms: number; p99Ms: number };
   disk: { freeBytes: number };
+  conditions?: Condition[];
+}
+
+export interface Condition {
+  check: string;
+  level: 'ok' | 'warning' | 'failing';
 }
 
 /** A response that is gathered from all members. */

@@ -59,9 +59,7 @@ func (v *Revoke) Run(ctx context.Context, out io.Writer) error {
 		p["replace"] = new("true")
 	}
 	if v.List {
-		p["limit"] = new(strconv.Itoa(cmp.Or(v.Limit, revocation.Max)))
-		_, err := adminapi.Inquire(ctx, out, &v.Inquiry, http.MethodGet, "revocations", p, drawRevocations)
-		return err
+		return v.list(ctx, out, p)
 	}
 	method := http.MethodPut
 	if v.Lift {
@@ -133,4 +131,16 @@ func drawRevocations(w io.Writer, r *admin.RevocationsReport) {
 	}
 	display.LeftOut(w, len(r.Revocations), r.Total)
 	adminapi.PrintMissing(w, r.Missing)
+}
+
+// list asks for the total first: with those of erased people it may exceed revocation.Max, and earlier releases refuse a
+// limit above that.
+func (v *Revoke) list(ctx context.Context, out io.Writer, p adminapi.Parameters) error {
+	all := revocation.Max
+	if first, _ := adminapi.Inquire(ctx, io.Discard, &v.Inquiry, http.MethodGet, "revocations", p, drawRevocations); first != nil { // an error recurs below
+		all = max(all, first.Total)
+	}
+	p["limit"] = new(strconv.Itoa(cmp.Or(v.Limit, all)))
+	_, err := adminapi.Inquire(ctx, out, &v.Inquiry, http.MethodGet, "revocations", p, drawRevocations)
+	return err
 }

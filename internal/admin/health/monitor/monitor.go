@@ -1,7 +1,7 @@
 // Package monitor collects one node's figures for the health report.
 //
 // It owns the window of recent delivery latencies. It reads most figures from the node's metrics, so that the report and
-// the alerts agree. It never judges the figures and never contacts another node.
+// the alerts agree. It never judges a cluster and never contacts another node.
 package monitor
 
 import (
@@ -38,18 +38,23 @@ type Config struct {
 type Monitor struct {
 	config Config
 
-	mu     sync.Mutex
-	window window
+	mu       sync.Mutex
+	window   window
+	symptoms []*symptom
 }
 
 // New returns a Monitor.
-func New(c Config) *Monitor { return &Monitor{config: c} }
+func New(c Config) *Monitor { return &Monitor{config: c, symptoms: newSymptoms()} }
 
-// Sample advances the latency window.
+// Sample advances the latency window, and reports lasting overload.
 func (m *Monitor) Sample() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.window.add(gather(m.config.Traffic).deliveries())
+	traffic := gather(m.config.Traffic)
+	m.window.add(traffic.deliveries())
+	for _, s := range m.symptoms {
+		m.config.Conditions.Report(s.sample(traffic))
+	}
 }
 
 // Figures returns the figures that do not depend on other members.

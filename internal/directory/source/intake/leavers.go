@@ -28,7 +28,7 @@ type Deactivations struct {
 func NewDeactivations(s *directory.Snapshot) *Deactivations {
 	return &Deactivations{
 		Change: directory.Change{Fields: []string{"active"}},
-		before: s, room: directory.MaxPeople - s.Counts().People - s.Counts().Inactive, seen: map[presence.UserID]bool{},
+		before: s, room: directory.MaxPeople - s.Counts().Entries(), seen: map[presence.UserID]bool{},
 	}
 }
 

@@ -13,9 +13,11 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/base/condition"
 	"rollcall/internal/base/pause"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/source/intake"
@@ -52,8 +54,8 @@ type Syncer struct {
 	now       func() time.Time
 	connect   func(context.Context, func(searcher) error) error
 	turn      chan struct{}
-	last      lastSync // guarded by turn
-	failing   atomic.Bool
+	last      lastSync                         // guarded by turn
+	failure   atomic.Pointer[condition.Result] // of the last sync; nil if it was good
 }
 
 // New returns a Syncer. tenant resolves Config.Tenant, and reports whether its tokens may identify users by name.
@@ -131,7 +133,7 @@ func (s *Syncer) Sync(ctx context.Context, o Options) (report Report, err error)
 		return report, context.Cause(ctx)
 	}
 	if !o.DryRun {
-		defer func() { s.failing.Store(err != nil || report.HeldBack || report.holds) }()
+		defer func() { s.failure.Store(report.failure(err)) }()
 	}
 	tenant, hasNames, err := s.tenant(s.config.Tenant)
 	if err != nil {
@@ -214,7 +216,32 @@ var ErrSource = errors.New("LDAP could not be read")
 
 // Failing reports whether the last sync failed, or kept something that LDAP may no longer have. It is false for a nil
 // Syncer.
-func (s *Syncer) Failing() bool { return s != nil && s.failing.Load() }
+func (s *Syncer) Failing() bool { return s != nil && s.failure.Load() != nil }
+
+var part = condition.Part{Check: "ldap"}
+
+// Conditions returns the result of the last sync.
+func (s *Syncer) Conditions() []condition.Result {
+	if r := s.failure.Load(); r != nil {
+		return []condition.Result{*r}
+	}
+	return []condition.Result{part.OK()}
+}
+
+func (r *Report) failure(err error) *condition.Result {
+	switch {
+	case err != nil:
+		return new(part.Failing(`The node tries again by itself. Once the cause is mended, "rollcall directory sync" there makes it try at once.`,
+			"The sync from LDAP has failed, so leavers may stay active: %.4000v", err))
+	case r.HeldBack:
+		return new(part.Failing(`Check --ldap-base and the filters. If they have left, run "rollcall directory sync --remove-missing".`,
+			"LDAP lists far fewer people or groups than before, so the missing ones were kept."))
+	case r.holds:
+		return new(part.Warning(`"rollcall directory sync --dry-run" shows the details.`,
+			"The sync keeps what LDAP may no longer have: %s", strings.Join(r.notices, "; ")))
+	}
+	return nil
+}
 
 // Run syncs until ctx ends. It waits while ready returns an error, because the node's directory may be incomplete.
 func (s *Syncer) Run(ctx context.Context, ready func() error, log *slog.Logger) {

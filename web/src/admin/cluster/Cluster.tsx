@@ -4,6 +4,7 @@ import { when } from '../../language/time.js';
 import { bytes, clock, count, counted, duration } from '../format.js';
 import { Panel, State, Table, type Tone } from '../parts.js';
 import type { Health, Member } from '../reports.js';
+import { Checks } from './Checks.js';
 import { Plots } from './Plots.js';
 import { nodeName, type Watch } from './watch.js';
 
@@ -30,6 +31,7 @@ export function Cluster({ watch }: { watch: Watch }) {
         )}
       </div>
       {health && <Members health={health} outdated={!!failure} />}
+      {health && !failure && <Checks nodes={health.nodes} />}
       {health && <Plots nodes={health.nodes} samples={watch.samples} />}
     </>
   );

@@ -1,0 +1,44 @@
+package revocation
+
+import (
+	"rollcall/internal/base/condition"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+const (
+	// Max is the largest number of revocations in a cluster, not counting lifted ones and those of erased or deleted people.
+	Max = 10_000
+	// MaxForApplications is the number from which only operators can add one.
+	MaxForApplications = Max - 1000
+)
+
+func (v *Revocations) counts(r *messages.Revocation) bool {
+	return r != nil && !r.Lifted && !v.table.Departed(presence.UserID{Tenant: presence.TenantID(r.Tenant), MRI: r.Mri})
+}
+
+func (v *Revocations) count() (n int) {
+	for item := range v.rows.Scan(nil) {
+		if v.counts(Of(item)) {
+			n++
+		}
+	}
+	return n
+}
+
+// Exceeds reports whether writing r would raise the number of revocations above limit.
+func (v *Revocations) Exceeds(r *messages.Revocation, limit int) bool {
+	return v.rows.Len() >= limit && v.counts(r) && !v.counts(Of(v.rows.Get(keyOf(r)))) && v.count() >= limit
+}
+
+// Conditions returns the results of the limits of revocations and withdrawals.
+func (v *Revocations) Conditions() []condition.Result {
+	const remedy = `Lift those that are no longer needed ("rollcall revoke --list" shows them), or delete or erase the people who have left.`
+	part, count := condition.Part{Check: "revocations"}, v.count()
+	revocations := part.Budget(count, Max, "revocations", remedy)
+	if count >= MaxForApplications && count < Max {
+		revocations = part.Failing(remedy, "%d of at most %d revocations are in use, so those of applications are refused.", count, Max)
+	}
+	return []condition.Result{revocations, condition.Part{Check: "revocations", Subject: "withdrawals"}.Budget(
+		v.withdrawals.Len(), v.maxWithdrawals, "withdrawals of tokens", "Have the applications withdraw tokens less often. Each withdrawal counts for 27 hours.")}
+}
