@@ -17,8 +17,6 @@ import (
 	"rollcall/internal/testkit"
 )
 
-var ownSecret = rand.Text() + rand.Text()
-
 // outsideSystems has, by check, everything that settings can make a node depend on. In file, BROKEN stands for the address
 // of a server that refuses every request.
 var outsideSystems = map[string]struct {
@@ -33,15 +31,15 @@ var outsideSystems = map[string]struct {
 		func(t *testing.T, m *Main, _ string) { fromPage(t, m.URL+"/session/sign-in", "") }, condition.Failing, "closed for good",
 	},
 	"certificates": {
-		"acme acme-directory acme-ca-file acme-cache acme-email", "acme: true\nacme-directory: https://BROKEN\npublic-url: https://presence.example.com",
+		"acme acme-directory acme-ca-file acme-cache acme-email", "token-secret-file: secret\nacme: true\nacme-directory: https://BROKEN\npublic-url: https://presence.example.com",
 		nil, condition.Failing, "automatic HTTPS has failed",
 	},
 	"ldap": {
 		"ldap-url ldap-starttls ldap-ca-file ldap-bind-dn ldap-password-file ldap-base",
-		"ldap-url: ldaps://BROKEN\nldap-base: dc=a\nldap-user-attribute: uid\ndirectory-on: true", nil, condition.Failing, "LDAP could not be read",
+		"token-secret-file: secret\nldap-url: ldaps://BROKEN\nldap-base: dc=a\nldap-user-attribute: uid\ndirectory-on: true", nil, condition.Failing, "LDAP could not be read",
 	},
 	"configuration": {
-		"token-key token-secret-file tls-cert tls-key admin-tls-cert admin-tls-key admin-token-file expect-file", "",
+		"token-key token-secret-file tls-cert tls-key admin-tls-cert admin-tls-key admin-token-file expect-file", "token-secret-file: secret",
 		func(t *testing.T, _ *Main, _ string) { save(t, "secret", "short") }, condition.Failing, "--token-secret-file",
 	},
 	"tracing":  {"otlp-endpoint", "otlp-endpoint: http://BROKEN", publishOnce, condition.Warning, "closed for good"},
@@ -84,8 +82,8 @@ func TestEveryOutsideSystemReportsItsFailure(t *testing.T) {
 	for check, system := range outsideSystems {
 		t.Run(check, func(t *testing.T) {
 			t.Chdir(t.TempDir())
-			save(t, "secret", ownSecret)
-			m := configured(t, "token-secret-file: secret\n"+strings.ReplaceAll(system.file, "BROKEN", broken.Listener.Addr().String()))
+			save(t, "secret", rand.Text()+rand.Text())
+			m := configured(t, strings.ReplaceAll(system.file, "BROKEN", broken.Listener.Addr().String()))
 			if system.use != nil {
 				system.use(t, m, broken.URL)
 			}
@@ -105,20 +103,22 @@ func TestEveryOutsideSystemReportsItsFailure(t *testing.T) {
 	}
 }
 
-func postAsAda(t *testing.T, url, body string) {
+func postAsAlice(t *testing.T, m *Main, path, body string) {
 	t.Helper()
-	if answer, ok := succeeds(t, http.MethodPost, url, ownToken(t, ownSecret, "ada"), body); !ok {
+	issued, _ := succeeds(t, http.MethodGet, m.URL+"/dev/token?user=alice", "", "")
+	_, token, _ := strings.Cut(issued, `"access_token":"`)
+	token, _, _ = strings.Cut(token, `"`)
+	if answer, ok := succeeds(t, http.MethodPost, m.URL+path, token, body); !ok {
 		t.Fatal(answer)
 	}
 }
 
 func publishOnce(t *testing.T, m *Main, _ string) {
-	postAsAda(t, m.URL+"/v1.0/me/presence/setPresence", `{"sessionId":"a","availability":"Busy","activity":"InACall"}`)
+	postAsAlice(t, m, "/v1.0/me/presence/setPresence", `{"sessionId":"a","availability":"Busy","activity":"InACall"}`)
 }
 
 func subscribeAndPublish(t *testing.T, m *Main, receiver string) {
-	postAsAda(t, m.URL+"/v1.0/subscriptions", fmt.Sprintf(
-		`{"changeType":"updated","resource":"/communications/presences/ada","notificationUrl":%q,"expirationDateTime":%q}`,
-		receiver, time.Now().Add(time.Minute).Format(time.RFC3339)))
+	postAsAlice(t, m, "/v1.0/subscriptions", fmt.Sprintf(`{"changeType":"updated","resource":"me/presence","notificationUrl":%q,"expirationDateTime":%q}`,
+		receiver, time.Now().Add(30*time.Minute).Format(time.RFC3339)))
 	publishOnce(t, m, "")
 }

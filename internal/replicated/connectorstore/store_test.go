@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/base/condition"
+	"rollcall/internal/base/condition/conditiontest"
 	"rollcall/internal/base/order"
 	"rollcall/internal/directory"
 	"rollcall/internal/replicated/replicatedtest"
@@ -310,6 +312,8 @@ func TestTwoProcessesMakeOneStatus(t *testing.T) {
 		if status.State != step.state || own.State != step.state || f.Count(step.state) != 1 || len(status.Problems) != step.problems || len(own.Problems) != step.problems {
 			t.Errorf("%s: the operator sees %+v, the person %+v", step.what, status, own)
 		}
+		levels := map[string]condition.Level{"ok": condition.OK, "stopped": condition.Warning, "silent": condition.Failing, "failing": condition.Failing}
+		conditiontest.Want(t, f.Conditions(), "connectors", levels[step.state], status.Failure)
 	}
 	if f.now = f.now.Add(8 * 24 * time.Hour); len(f.Statuses(home)) != 0 {
 		t.Error("the connector is still listed after a week")
