@@ -30,8 +30,7 @@ import (
 // ClusterReport is the response to GET /admin/v1/cluster. It shows the cluster as one node sees it, and is not an
 // atomic snapshot.
 type ClusterReport struct {
-	Cluster   string         `json:"cluster,omitempty"`  // empty for a standalone node
-	Identity  string         `json:"identity,omitempty"` // of the cluster; empty until the node has founded or joined one
+	Cluster   string         `json:"cluster,omitempty"` // empty for a standalone node
 	Self      string         `json:"self"`
 	Epoch     uint64         `json:"epoch"`     // counts changes of this node's shard table; may differ between nodes
 	TableHash string         `json:"tableHash"` // equal on nodes that have the same shard assignment
@@ -43,6 +42,8 @@ type ClusterReport struct {
 	Peers     []peers.Status `json:"peers"`            // the same data as the rollcall_peer_* metrics
 	Gossip    *GossipReport  `json:"gossip,omitempty"` // nil for a standalone node
 	User      *UserReport    `json:"user,omitempty"`   // set if the request has ?of=
+
+	Identity string `json:"identity,omitempty"` // of the cluster; empty until the node has founded or joined one
 }
 
 // MemberReport describes one member. Shards is the number of shards that it owns according to this node's table.

@@ -38,13 +38,16 @@ func TestReleaseData(t *testing.T) {
 
 func testReleaseData(t *testing.T, commit string) {
 	r := startRelease(t, commit, 1)
-	early, earlyBackup := r.remember(t, 1), r.backup(t)
+	early := r.remember(t, 1)
+	hasFourth := r.storeFourth(t, commit)
+	earlyBackup := r.backup(t)
 
 	r.stop(t)
 	r.run(t, r.cluster.program, "check", "--data", r.node.data)
 	r.withStore(t, putRows)
 	r.start(t, today)
 	r.has(t, "today's program, in the release's directory,", (*memory).wholeAt, early)
+	hasFourth()
 
 	added, err := rememberThird(t.Context(), r.cluster, r.node, 0xff)
 	if err != nil {
@@ -73,9 +76,26 @@ func testReleaseData(t *testing.T, commit string) {
 
 	r.restore(t, today, earlyBackup)
 	r.has(t, "today's program, in the release's backup,", (*memory).backedUpAt, early)
+	hasFourth()
 
 	r.restore(t, commit, lateBackup)
 	r.has(t, "the release, in today's backup,", (*memory).backedUpAt, early, late)
+}
+
+// storeFourth stores a company and a profile if the release knows them, and returns the check that the node has them.
+func (r *release) storeFourth(t *testing.T, commit string) (check func()) {
+	if !atLeast(commit, fourthRelease) {
+		return func() {}
+	}
+	b, err := rememberThird(t.Context(), r.cluster, r.node, 0xfe)
+	testkit.Must(t, err)
+	r.storeCompany(t, r.node)
+	testkit.Must(t, b.send(t.Context(), r.node, planner, http.MethodPut, "/v1/me/profile", wholeProfile))
+	return func() {
+		t.Helper()
+		r.hasCompany(t)
+		testkit.Must(t, b.hasProfile(t.Context(), r.node))
+	}
 }
 
 // newRow is of a kind that no release knows. A release must leave it

@@ -25,6 +25,7 @@ var releases = func() (names []string) {
 
 var (
 	firstRelease, secondRelease, thirdRelease = releases[0], releases[1], releases[2]
+	fourthRelease                             = releases[3]
 	lastRelease                               = releases[len(releases)-1]
 )
 

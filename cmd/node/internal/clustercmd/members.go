@@ -61,6 +61,9 @@ func heading(r *admin.ClusterReport) string {
 	if r.Gossip.Expect > 1 {
 		text += fmt.Sprintf(", %d expected", r.Gossip.Expect)
 	}
+	if r.Identity != "" {
+		text += ", identity " + r.Identity
+	}
 	return text
 }
 
