@@ -8,6 +8,7 @@ import (
 
 	"rollcall/gateway/front"
 	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/policysetting"
 	"rollcall/presence"
 )
 
@@ -268,18 +269,8 @@ func (b *builder) stateBeforeHistory() presence.State {
 
 // changedFields returns the names of the policy fields that differ. It omits the values, because only administrators
 // may read a policy.
-func changedFields(a, b *presence.Policy) (names []string) {
-	for name, same := range map[string]bool{
-		"federation": a.Federation == b.Federation, "tenants": slices.Equal(a.List, b.List), "privacyMode": a.Privacy == b.Privacy,
-		"lastSeen": a.Rules.Unseen == b.Rules.Unseen, "idleAfter": a.Rules.IdleAfter == b.Rules.IdleAfter,
-		"awayAfter": a.Rules.AwayAfter == b.Rules.AwayAfter, "grace": a.Grace == b.Grace, "history": a.History == b.History,
-		"optIn": a.Rules.OptIn == b.Rules.OptIn, "mutualHiding": a.Rules.Mutual == b.Rules.Mutual,
-		"withoutDevice": a.Rules.WithoutDevice == b.Rules.WithoutDevice,
-	} {
-		if !same {
-			names = append(names, name)
-		}
-	}
+func changedFields(a, b *presence.Policy) []string {
+	names := policysetting.Names(func(s policysetting.Setting) bool { return s.Shapes && s.Differs(a, b) })
 	slices.Sort(names)
 	return names
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/internal/base/parse"
 	"rollcall/internal/base/pause"
+	"rollcall/internal/base/policysetting"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/replicated/policy"
 	"rollcall/internal/warnings"
@@ -59,23 +61,40 @@ type quotasJSON struct {
 	TargetsPerDay          int `json:"targetsPerDay"`
 }
 
+// field returns the field of j that holds a setting.
+func (j *policyJSON) field(s policysetting.Setting) reflect.Value {
+	return reflect.ValueOf(j).Elem().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, s.Name) })
+}
+
 func fromPolicy(p *presence.Policy) policyJSON {
-	q := &p.Quotas
-	j := policyJSON{
-		Version: p.Version.String(), Org: p.Org, Federation: lowerFirst(p.Federation.String()), Tenants: []string{},
-		PrivacyMode: p.Privacy, LastSeen: !p.Rules.Unseen, IdleAfter: presence.FormatDuration(p.Rules.IdleAfter),
-		AwayAfter: presence.FormatDuration(p.Rules.AwayAfter), Grace: presence.FormatDuration(p.Grace),
-		OptIn: p.Rules.OptIn, MutualHiding: p.Rules.Mutual, WithoutDevice: p.Rules.WithoutDevice,
-		ChangeInterval: presence.FormatDuration(p.ChangeInterval), History: presence.FormatDuration(p.History),
-		Quotas: quotasJSON{
-			q.Endpoints, q.WatchesPerEndpoint, q.Watchers, q.CoalesceAt, q.DevicePublish.PerMinute, q.DevicePublish.Burst,
-			q.UserPublish.PerMinute, q.UserPublish.Burst, q.TenantPublishPerUser, q.TargetsHour, q.TargetsDay,
-		},
-	}
-	for _, t := range p.List {
-		j.Tenants = append(j.Tenants, t.String())
+	j := policyJSON{Version: p.Version.String()}
+	for _, s := range policysetting.All {
+		j.field(s).Set(reflect.ValueOf(formatSetting(s, p)))
 	}
 	return j
+}
+
+func formatSetting(s policysetting.Setting, p *presence.Policy) any {
+	switch v := s.Field(p).(type) {
+	case *string:
+		return *v
+	case *time.Duration:
+		return presence.FormatDuration(*v)
+	case *presence.Federation:
+		return lowerFirst(v.String())
+	case *[]presence.TenantID:
+		list := []string{}
+		for _, t := range *v {
+			list = append(list, t.String())
+		}
+		return list
+	case *presence.Quotas:
+		return quotasJSON{
+			v.Endpoints, v.WatchesPerEndpoint, v.Watchers, v.CoalesceAt, v.DevicePublish.PerMinute, v.DevicePublish.Burst,
+			v.UserPublish.PerMinute, v.UserPublish.Burst, v.TenantPublishPerUser, v.TargetsHour, v.TargetsDay,
+		}
+	}
+	return s.On(p)
 }
 
 func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
@@ -83,38 +102,49 @@ func lowerFirst(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 // policy converts j to the policy of tenant t. An error names the invalid field. The tenant's actor checks the ranges
 // of the values later.
 func (j *policyJSON) policy(t presence.TenantID) (presence.Policy, error) {
-	p := presence.Policy{Tenant: t, Org: j.Org, Privacy: j.PrivacyMode}
-	p.Rules = presence.Rules{Unseen: !j.LastSeen, OptIn: j.OptIn, Mutual: j.MutualHiding, WithoutDevice: j.WithoutDevice}
-	var err error
-	if p.Federation, err = presence.ParseFederation(j.Federation); err != nil {
-		return p, messages.ErrBadRequest.With("federation must be open, allowList or blockList")
-	}
-	for _, name := range parse.List(j.Tenants...) {
-		other, err := presence.ParseTenant(name)
-		if err != nil {
-			return p, messages.ErrBadID.With("tenants must be a list of tenant UUIDs")
+	p := presence.Policy{Tenant: t}
+	for _, s := range policysetting.All {
+		if err := parseSetting(s, &p, j.field(s)); err != nil {
+			return p, err
 		}
-		p.List = append(p.List, other)
-	}
-	for _, d := range []struct {
-		name, value string
-		into        *time.Duration
-	}{
-		{"idleAfter", j.IdleAfter, &p.Rules.IdleAfter}, {"awayAfter", j.AwayAfter, &p.Rules.AwayAfter},
-		{"grace", j.Grace, &p.Grace}, {"changeInterval", j.ChangeInterval, &p.ChangeInterval}, {"history", j.History, &p.History},
-	} {
-		if *d.into, err = parse.Duration(d.value); err != nil {
-			return p, messages.ErrBadDuration.With(d.name + " must be an ISO 8601 duration, as PT5M")
-		}
-	}
-	q := &j.Quotas
-	p.Quotas = presence.Quotas{
-		Endpoints: q.Endpoints, WatchesPerEndpoint: q.WatchesPerEndpoint, Watchers: q.Watchers, CoalesceAt: q.CoalesceAt,
-		DevicePublish:        presence.Rate{PerMinute: q.DevicePublishPerMinute, Burst: q.DevicePublishBurst},
-		UserPublish:          presence.Rate{PerMinute: q.UserPublishPerMinute, Burst: q.UserPublishBurst},
-		TenantPublishPerUser: q.TenantPublishPerUser, TargetsHour: q.TargetsPerHour, TargetsDay: q.TargetsPerDay,
 	}
 	return p, nil
+}
+
+func parseSetting(s policysetting.Setting, p *presence.Policy, given reflect.Value) (err error) {
+	switch v := s.Field(p).(type) {
+	case *string:
+		*v = given.String()
+	case *bool:
+		*v = given.Bool()
+	case *policysetting.Negated:
+		*v = policysetting.Negated(!given.Bool())
+	case *time.Duration:
+		if *v, err = parse.Duration(given.String()); err != nil {
+			return messages.ErrBadDuration.With(s.Name + " must be an ISO 8601 duration, as PT5M")
+		}
+	case *presence.Federation:
+		if *v, err = presence.ParseFederation(given.String()); err != nil {
+			return messages.ErrBadRequest.With(s.Name + " must be open, allowList or blockList")
+		}
+	case *[]presence.TenantID:
+		for _, name := range parse.List(given.Interface().([]string)...) {
+			other, err := presence.ParseTenant(name)
+			if err != nil {
+				return messages.ErrBadID.With(s.Name + " must be a list of tenant UUIDs")
+			}
+			*v = append(*v, other)
+		}
+	case *presence.Quotas:
+		q := given.Interface().(quotasJSON)
+		*v = presence.Quotas{
+			Endpoints: q.Endpoints, WatchesPerEndpoint: q.WatchesPerEndpoint, Watchers: q.Watchers, CoalesceAt: q.CoalesceAt,
+			DevicePublish:        presence.Rate{PerMinute: q.DevicePublishPerMinute, Burst: q.DevicePublishBurst},
+			UserPublish:          presence.Rate{PerMinute: q.UserPublishPerMinute, Burst: q.UserPublishBurst},
+			TenantPublishPerUser: q.TenantPublishPerUser, TargetsHour: q.TargetsPerHour, TargetsDay: q.TargetsPerDay,
+		}
+	}
+	return nil
 }
 
 // adminRate limits the policy requests that one node accepts.
@@ -318,12 +348,12 @@ func changePolicy(q *query) (policyJSON, error) {
 	ctx := q.request.Context()
 	for try := 1; ; try++ {
 		p, err := q.api.actors.KnownPolicy(tenant)
-		version, edit := p.Version, policy.Edit{Before: clusterdata.Of(q.api.actors).Policies.Stored(tenant), Names: settingNames(settings)}
+		version := p.Version
 		if err == nil {
 			p, err = changedPolicy(p, settings)
 		}
 		if err == nil {
-			p, err = q.api.actors.SetPolicyIf(policy.NewContext(ctx, edit), p, []presence.Version{version})
+			p, err = q.api.actors.SetPolicyIf(policy.NewContext(ctx, settingNames(settings)), p, []presence.Version{version})
 		}
 		if err == nil {
 			q.audit("policy set", "tenant", tenant.String(), "version", p.Version.String())

@@ -9,6 +9,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/internal/base/condition"
+	"rollcall/internal/base/policysetting"
 	"rollcall/internal/clusterdata/clusterhistory"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/apikey"
@@ -125,12 +126,12 @@ func (d *Data) Conditions() []condition.Result {
 
 // NewerFeatures names the features in use that a member before cluster.DirectoryProtocol would ignore.
 func (d *Data) NewerFeatures(now time.Time) (names []string) {
-	if d.Policies.Any(func(r presence.Rules) bool { return r.OptIn }) {
-		names = append(names, "optIn")
-	}
-	if d.Policies.Any(func(r presence.Rules) bool { return r.Mutual }) {
-		names = append(names, "mutualHiding")
-	}
+	names = policysetting.Names(func(s policysetting.Setting) bool {
+		return s.Optional && d.Policies.Any(func(r presence.Rules) bool {
+			// Only a setting that conceals something does harm if it is ignored.
+			return s.On(new(policysetting.Stricter(presence.Policy{}, presence.Policy{Rules: r})))
+		})
+	})
 	for key := range d.Keys.All() {
 		if key.Valid(now) {
 			return append(names, "API keys")

@@ -18,6 +18,7 @@ type Kind struct {
 	Prefix   byte          // an ASCII character
 	Protocol uint32        // members of an earlier protocol do not keep these rows
 	Unit     time.Duration // of versions, which are Unix times; 0 if they are presence.Versions
+	Derived  bool          // the rows follow from those of another kind, so they are fetched after those
 
 	// Decode validates a row, and returns the value for Item.Decoded.
 	Decode func(*messages.Row) (any, error)

@@ -44,7 +44,7 @@ func (v *saver) failure() error {
 
 // enqueue begins to store rows. A large kind without a disk keeps them among the unsaved ones.
 func (s *Section) enqueue(items []*Item) {
-	if s.kind.Large == nil && !s.hasDisk() {
+	if s.kind.Large == nil && !s.Durable() {
 		return
 	}
 	s.saver.mu.Lock()
@@ -53,7 +53,8 @@ func (s *Section) enqueue(items []*Item) {
 	s.save()
 }
 
-func (s *Section) hasDisk() bool { return s.kind.Storage != nil || s.table.cfg.Disk != nil }
+// Durable reports whether this node stores the rows on a disk.
+func (s *Section) Durable() bool { return s.kind.Storage != nil || s.table.cfg.Disk != nil }
 
 // save returns an attempt that covers all unsaved rows, or nil if there are none.
 func (s *Section) save() *attempt {
@@ -61,7 +62,7 @@ func (s *Section) save() *attempt {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	switch {
-	case v.unsaved.len() == 0 || !s.hasDisk():
+	case v.unsaved.len() == 0 || !s.Durable():
 		return nil
 	case v.running != nil && v.running.rows == v.unsaved:
 		return v.running

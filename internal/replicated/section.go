@@ -249,6 +249,15 @@ func (s *Section) Merge(ctx context.Context, rows ...*messages.Row) error {
 	return b.skipped()
 }
 
+// Derive is like Merge for the rows that f adds to a batch. Nothing else changes the section meanwhile.
+func (s *Section) Derive(ctx context.Context, f func(*Batch)) error {
+	_, err := s.change(ctx, func(b *Batch) error {
+		f(b)
+		return nil
+	})
+	return err
+}
+
 func (s *Section) bucketSums(ctx context.Context) (map[uint32]uint64, error) {
 	if err := s.writing.lock(ctx); err != nil {
 		return nil, err

@@ -14,6 +14,8 @@ import (
 	"rollcall/actors/internal/handoff"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
+	"rollcall/internal/base/policysetting"
+	"rollcall/internal/replicated/policy"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -92,13 +94,15 @@ func (t *tenant) tryHandoff() {
 // store starts to commit the oldest valid change in the queue, and refuses the invalid ones before it.
 func (t *tenant) store(ctx actor.Context) {
 	for len(t.waiting) > 0 {
-		p, err := t.accept(t.waiting[0].msg)
+		m := t.waiting[0].msg
+		edit := t.env.Policies.Edit(t.id, m.Settings)
+		p, err := t.accept(m, edit.Before)
 		var wire *messages.Policy
 		if err == nil {
 			wire, err = messages.FromPolicy(p)
 		}
 		if err == nil {
-			t.env.Policies.Write(wire, func(err error) { t.mailbox.PostOwn(policyWritten{wire, err}) })
+			edit.Start(p, func(err error) { t.mailbox.PostOwn(policyWritten{wire, err}) })
 			return
 		}
 		t.finish(ctx, &messages.PolicySet{Error: write.Status(err)})
@@ -106,7 +110,7 @@ func (t *tenant) store(ctx actor.Context) {
 	t.tryHandoff()
 }
 
-func (t *tenant) accept(m *messages.SetPolicy) (presence.Policy, error) {
+func (t *tenant) accept(m *messages.SetPolicy, old presence.Policy) (presence.Policy, error) {
 	p, err := messages.ToPolicy(m.Policy)
 	if err != nil {
 		return p, err
@@ -115,7 +119,6 @@ func (t *tenant) accept(m *messages.SetPolicy) (presence.Policy, error) {
 	if err := p.Check(); err != nil {
 		return p, messages.ErrBadRequest.With(err.Error())
 	}
-	old := t.env.Policies.Get(t.id)
 	p.Version = presence.Version(m.Write.GetVersion())
 	at, repeated, err := t.writes.Check(m.Write, write.Stored{
 		// A stored policy has a version but no node number, so its stamp takes the node number of the incoming write.
@@ -176,7 +179,7 @@ func (c *Client) SetPolicyIf(ctx context.Context, p presence.Policy, versions []
 }
 
 func (c *Client) setPolicy(ctx context.Context, p presence.Policy, ifMatch []uint64) (presence.Policy, error) {
-	if p.Rules.OptIn || p.Rules.Mutual || p.Rules.WithoutDevice {
+	if slices.ContainsFunc(policysetting.All, func(s policysetting.Setting) bool { return s.Optional && s.On(&p) }) {
 		if err := c.Env.RequireSettings(); err != nil {
 			return p, err
 		}
@@ -185,14 +188,17 @@ func (c *Client) setPolicy(ctx context.Context, p presence.Policy, ifMatch []uin
 	if err != nil {
 		return p, err
 	}
+	names := policy.NamesFromContext(ctx)
+	edit := c.Env.Policies.Edit(p.Tenant, names)
 	a, err := write.Send[*messages.PolicySet](ctx, c.Writes, cluster.Tenant(p.Tenant), func(at *messages.WriteStamp) any {
-		return &messages.SetPolicy{Policy: wire, IfMatch: ifMatch, Write: at}
+		return &messages.SetPolicy{Policy: wire, IfMatch: ifMatch, Write: at, Settings: names}
 	})
 	if err != nil {
 		return p, err
 	}
-	if p, err = messages.ToPolicy(a.Policy); err == nil {
-		_ = c.Env.Policies.WriteSettings(ctx, &p) // the policy is stored in any case
+	if p, err = messages.ToPolicy(a.Policy); err == nil && c.Env.HasMemberBefore(policy.OneWriteProtocol) {
+		// An owner of an earlier release has stored only the whole policy. If this fails, all its settings count as written.
+		_ = edit.Write(context.WithoutCancel(ctx), p)
 	}
 	return p, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"rollcall/internal/base/pause"
 	"rollcall/internal/replicated"
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -55,18 +56,25 @@ type chosenSetting struct {
 	since presence.Version
 }
 
-// readDefaults derives the default policy from the rows and this node's own settings.
-func (p *Policies) readDefaults() *fallback {
+func (p *Policies) defaultRow(key []byte) *messages.Row {
+	if item := p.defaultRows.Get(key); item != nil {
+		return item.Row
+	}
+	return nil
+}
+
+// readDefaults derives the default policy from the rows and a node's own settings.
+func readDefaults(rowOf func(key []byte) *messages.Row, own Defaults) *fallback {
 	f := &fallback{Compiled: Compiled{Policy: presence.DefaultPolicy(allTenants)}}
 	for number, s := range settings {
-		row, since := p.defaultRows.Get(defaultKey(number)), presence.Version(0)
-		if row != nil {
-			s.copy(&f.Policy, &compiled(row).Policy)
+		row, since := rowOf(defaultKey(number)), presence.Version(0)
+		if stored, err := parse(row); err == nil {
+			s.copy(&f.Policy, &stored)
 			since = presence.Version(row.Version)
 			f.Version = max(f.Version, since)
 		}
-		if s.isAmong(p.own.Names) && (row == nil || s.differs(&f.Policy, &p.own.Policy)) {
-			s.copy(&f.Policy, &p.own.Policy)
+		if s.isAmong(own.Names) && (row == nil || s.differs(&f.Policy, &own.Policy)) {
+			s.copy(&f.Policy, &own.Policy)
 			since, f.unstored = math.MaxUint64, append(f.unstored, number)
 		}
 		if since != 0 {
@@ -89,7 +97,7 @@ func (f *fallback) inForce(stored *Compiled) *Compiled {
 		}
 	}
 	p.Version = max(p.Version, f.Version)
-	return compile(p)
+	return &Compiled{Policy: p, trust: presence.Compile(&p), stored: stored}
 }
 
 // UseDefaults puts this node's own choice in force. Call it at most once, before the node serves.

@@ -2,7 +2,6 @@ package policy
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
-	"rollcall/messages"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
 )
@@ -32,12 +30,11 @@ func write(t *testing.T, p *Policies, tenant presence.TenantID, change func(*pre
 	time.Sleep(time.Second)
 	ctx, x := t.Context(), p.Get(tenant)
 	if len(names) > 0 {
-		ctx = NewContext(ctx, Edit{p.Stored(tenant), names})
+		ctx = NewContext(ctx, names)
 	}
 	change(&x)
 	x.Version = order.VersionAt(time.Now())
-	wire, err := messages.FromPolicy(x)
-	testkit.Must(t, errors.Join(err, p.rows.Merge(ctx, Row(wire)), p.WriteSettings(ctx, &x)))
+	testkit.Must(t, p.Edit(tenant, NamesFromContext(ctx)).Write(ctx, x))
 	time.Sleep(time.Second)
 }
 

@@ -30,7 +30,8 @@ type Store interface {
 // Compiled is an immutable policy with its trust rules prepared for lookups.
 type Compiled struct {
 	presence.Policy
-	trust *presence.Trust
+	trust  *presence.Trust
+	stored *Compiled // the policy without what it inherits; nil if it inherits nothing
 }
 
 func compile(p presence.Policy) *Compiled { return &Compiled{Policy: p, trust: presence.Compile(&p)} }
@@ -43,9 +44,7 @@ type Policies struct {
 	table       *replicated.Table
 	rows        *replicated.Section
 	defaultRows *replicated.Section
-
-	settings  *replicated.Section
-	combining sync.Mutex
+	settings    *replicated.Section
 
 	current  atomic.Pointer[index]
 	indexing sync.Mutex // serializes the changes of current
@@ -63,12 +62,12 @@ type index struct {
 func Load(table *replicated.Table, store Store, changed func(presence.TenantID)) (p *Policies, err error) {
 	p = &Policies{table: table}
 	loaded := false
-	combine := func(_ *replicated.Section, items []*replicated.Item) {
-		if loaded {
-			table.Go(func(ctx context.Context) { p.combine(ctx, slices.Values(items)) })
-		}
-	}
-	if p.settings, err = table.Add(replicated.Kind{Prefix: SettingPrefix, Protocol: replicated.Protocol, Decode: decode, Changed: combine}); err != nil {
+	p.settings, err = table.Add(replicated.Kind{
+		Prefix: SettingPrefix, Protocol: replicated.Protocol, Decode: decode,
+		Resolve: func(b *replicated.Batch) { p.combine(b, b.Changed()) },
+		Changed: func(_ *replicated.Section, items []*replicated.Item) { p.adopt(slices.Values(items)) },
+	})
+	if err != nil {
 		return nil, err
 	}
 	p.defaultRows, err = table.Add(replicated.Kind{
@@ -84,23 +83,31 @@ func Load(table *replicated.Table, store Store, changed func(presence.TenantID))
 		return nil, err
 	}
 	p.rows, err = table.Add(replicated.Kind{
-		Prefix: Prefix, Decode: decode,
-		Changed: func(s *replicated.Section, items []*replicated.Item) {
+		Prefix: Prefix, Decode: decode, Derived: true,
+		Changed: func(_ *replicated.Section, items []*replicated.Item) {
 			if loaded {
 				p.add(items)
 				changed(compiled(items[0]).Tenant)
+				table.Go(func(ctx context.Context) { p.recombine(ctx, slices.Values(items)) })
 			}
-			combine(s, items)
 		},
 		Storage: &replicated.Storage{
-			Load:   func() ([]*messages.Row, error) { return read(store) },
-			Commit: func(item *replicated.Item, done func(error)) { store.CommitPolicy(compiled(item).Policy, done) },
+			Load: func() ([]*messages.Row, error) { return read(store) },
+			Commit: func(item *replicated.Item, done func(error)) {
+				// After a crash, a policy without the rows of its settings would count as written whole.
+				if err := p.settings.Flush(context.Background()); err != nil {
+					done(err)
+					return
+				}
+				store.CommitPolicy(compiled(item).Policy, done)
+			},
 		},
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.combine(context.Background(), p.rows.Scan(nil)) // the store may have been restored from diverged copies
+	p.adopt(p.settings.Scan(nil))
+	p.recombine(context.Background(), p.rows.Scan(nil)) // the store may have been restored from diverged copies
 	p.reindex()
 	loaded = true
 	return p, nil
@@ -123,14 +130,26 @@ func Row(p *messages.Policy) *messages.Row {
 	return &messages.Row{Key: append([]byte{Prefix}, p.GetTenant()...), Version: p.GetVersion(), Value: value}
 }
 
+func policyKey(t presence.TenantID) []byte { return append([]byte{Prefix}, t[:]...) }
+
+func policyRow(p presence.Policy) *messages.Row {
+	wire, _ := messages.FromPolicy(p) // quotas can always be encoded
+	return Row(wire)
+}
+
+// parse returns the policy in a row. It fails for a nil row.
+func parse(r *messages.Row) (presence.Policy, error) {
+	var wire messages.Policy
+	if err := wire.UnmarshalVT(r.GetValue()); err != nil {
+		return presence.Policy{}, err
+	}
+	return messages.ToPolicy(&wire)
+}
+
 // decode does not apply Policy.Check, which has the limits for requests. A policy that was written under other limits
 // must stay in force, because the default that would replace it is open to all.
 func decode(r *messages.Row) (any, error) {
-	var wire messages.Policy
-	if err := wire.UnmarshalVT(r.Value); err != nil {
-		return nil, err
-	}
-	p, err := messages.ToPolicy(&wire)
+	p, err := parse(r)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +162,7 @@ func compiled(item *replicated.Item) *Compiled { return item.Decoded.(*Compiled)
 func (p *Policies) reindex() {
 	p.indexing.Lock()
 	defer p.indexing.Unlock()
-	next := &index{map[presence.TenantID]*Compiled{}, p.readDefaults()}
+	next := &index{map[presence.TenantID]*Compiled{}, readDefaults(p.defaultRow, p.own)}
 	for item := range p.rows.Scan(nil) {
 		next.put(item)
 	}
@@ -205,7 +224,7 @@ func (p *Policies) Get(t presence.TenantID) presence.Policy {
 
 // Stored returns a tenant's policy without what it inherits from the default policy.
 func (p *Policies) Stored(t presence.TenantID) presence.Policy {
-	if item := p.rows.Get(append([]byte{Prefix}, t[:]...)); item != nil {
+	if item := p.rows.Get(policyKey(t)); item != nil {
 		return compiled(item).Policy
 	}
 	return presence.DefaultPolicy(t)
@@ -235,20 +254,4 @@ func (p *Policies) WhenSynced(f func()) { p.table.WhenSynced(f) }
 func (p *Policies) Any(has func(presence.Rules) bool) (found bool) {
 	p.each(func(c *Compiled) { found = found || has(c.Rules) })
 	return found
-}
-
-// Write writes a policy whose version is the stamp of its request, and calls done with the result of
-// replicated.Section.Write.
-func (p *Policies) Write(x *messages.Policy, done func(error)) {
-	started := p.table.Go(func(ctx context.Context) {
-		err := error(messages.ErrInternal) // the result after a panic
-		defer func() { done(err) }()
-		err = p.rows.Write(ctx, func(tx *replicated.Tx) error {
-			tx.Merge(Row(x))
-			return nil
-		})
-	})
-	if !started {
-		done(messages.ErrClosing)
-	}
 }

@@ -4,47 +4,43 @@ import (
 	"context"
 	"encoding/binary"
 	"iter"
-	"reflect"
 	"slices"
 	"strings"
 
+	"rollcall/internal/base/policysetting"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
-// All releases keep the whole policy that has the latest version. So that the two sides of a partition can change
-// different settings, each setting also has a row of its own, from which the nodes derive a newer policy.
+// Each setting has a row of its own, so that the two sides of a partition can change different settings. A change is one
+// write of these rows. Every node derives the row of the whole policy from them, which is all that some releases know.
 //
-// The key is [SettingPrefix][tenant][number], and the value is a policy that has only that setting. The row without a
-// number has the version of the policy that the others describe. They do not count while the policy has another version,
-// as after a write through an earlier release.
+// The key is [SettingPrefix][tenant][number], and the value is a policy that has only that setting. The head, which is the
+// row without a number, has the policy that the others describe. Release 1.0.0 gives it only that policy's version. The
+// rows do not count while the stored policy is newer than the head, as after a write through an earlier release.
 
 // SettingPrefix begins the keys of the rows that say when each setting of a policy was written.
 const SettingPrefix = 'Q'
 
-// setting is a part of a policy that is valid by itself.
-type setting struct {
-	names string // in the admin API
-	copy  func(to, from *presence.Policy)
-}
+// setting is the part of a policy that one row stores.
+type setting []policysetting.Setting
 
-// settings is indexed by the numbers in stored keys, so add only to its end.
-var settings = []setting{
-	{"org", func(to, from *presence.Policy) { to.Org = from.Org }},
-	{"federation tenants", func(to, from *presence.Policy) { to.Federation, to.List = from.Federation, from.List }},
-	{"privacyMode", func(to, from *presence.Policy) { to.Privacy = from.Privacy }},
-	{"lastSeen", func(to, from *presence.Policy) { to.Rules.Unseen = from.Rules.Unseen }},
-	{"optIn", func(to, from *presence.Policy) { to.Rules.OptIn = from.Rules.OptIn }},
-	{"mutualHiding", func(to, from *presence.Policy) { to.Rules.Mutual = from.Rules.Mutual }},
-	{"withoutDevice", func(to, from *presence.Policy) { to.Rules.WithoutDevice = from.Rules.WithoutDevice }},
-	{"idleAfter awayAfter", func(to, from *presence.Policy) {
-		to.Rules.IdleAfter, to.Rules.AwayAfter = from.Rules.IdleAfter, from.Rules.AwayAfter
-	}},
-	{"grace", func(to, from *presence.Policy) { to.Grace = from.Grace }},
-	{"changeInterval", func(to, from *presence.Policy) { to.ChangeInterval = from.ChangeInterval }},
-	{"history", func(to, from *presence.Policy) { to.History = from.History }},
-	{"quotas", func(to, from *presence.Policy) { to.Quotas = from.Quotas }},
+// settings is indexed by the numbers in stored keys.
+var settings = func() (rows []setting) {
+	for _, s := range policysetting.All {
+		if s.Row == len(rows) {
+			rows = append(rows, nil)
+		}
+		rows[s.Row] = append(rows[s.Row], s)
+	}
+	return rows
+}()
+
+func (s setting) copy(to, from *presence.Policy) {
+	for _, one := range s {
+		one.Copy(to, from)
+	}
 }
 
 // only returns the default policy with the setting of p.
@@ -55,14 +51,12 @@ func (s setting) only(p *presence.Policy) presence.Policy {
 }
 
 func (s setting) differs(a, b *presence.Policy) bool {
-	x := *a
-	s.copy(&x, b)
-	return !reflect.DeepEqual(&x, a)
+	return slices.ContainsFunc(s, func(one policysetting.Setting) bool { return one.Differs(a, b) })
 }
 
 func (s setting) isAmong(names []string) bool {
-	return slices.ContainsFunc(strings.Fields(s.names), func(own string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, own) })
+	return slices.ContainsFunc(s, func(own policysetting.Setting) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, own.Name) })
 	})
 }
 
@@ -74,67 +68,56 @@ func settingKey(t presence.TenantID, number int) []byte {
 
 // settingRow returns a row with the given key, version and policy.
 func settingRow(key []byte, version presence.Version, p presence.Policy) *messages.Row {
-	wire, _ := messages.FromPolicy(p) // quotas can always be encoded
-	value := Row(wire).Value
+	value := policyRow(p).Value
 	return &messages.Row{Key: key, Version: uint64(version), Origin: replicated.Hash(value), Value: value}
 }
 
-func headRow(p *presence.Policy) *messages.Row {
-	return settingRow(headKey(p.Tenant), p.Version, presence.DefaultPolicy(p.Tenant))
-}
+func headRow(p presence.Policy) *messages.Row { return settingRow(headKey(p.Tenant), p.Version, p) }
 
-// Edit describes a write that changes only some settings.
-type Edit struct {
-	Before presence.Policy // as Policies.Stored returns it, so that the inherited settings count as written
-	Names  []string        // the settings that count as written even if they do not change
-}
-
-type editKey struct{}
-
-// NewContext returns a context for the write of a policy that results from e. Other writes set all settings.
-func NewContext(ctx context.Context, e Edit) context.Context {
-	return context.WithValue(ctx, editKey{}, e)
-}
-
-// WriteSettings records which settings the write of x has set. If that fails, x counts as written whole.
-func (p *Policies) WriteSettings(ctx context.Context, x *presence.Policy) error {
-	e, partly := ctx.Value(editKey{}).(Edit)
-	return p.settings.Write(ctx, func(tx *replicated.Tx) error {
-		outdated := tx.Row(headKey(x.Tenant)).GetVersion() < uint64(e.Before.Version)
-		for number, s := range settings {
-			switch key := settingKey(x.Tenant, number); {
-			case !partly || s.isAmong(e.Names) || s.differs(x, &e.Before):
-				tx.Merge(settingRow(key, x.Version, s.only(x)))
-			case outdated:
-				tx.Merge(settingRow(key, e.Before.Version, s.only(x)))
-			}
-		}
-		tx.Merge(headRow(x))
-		return nil
-	})
-}
-
-// combine gives the policies of the tenants in items the latest value of each setting.
-func (p *Policies) combine(ctx context.Context, items iter.Seq[*replicated.Item]) {
-	p.combining.Lock()
-	defer p.combining.Unlock()
-	for item := range items {
-		old := p.Stored(compiled(item).Tenant)
-		if head := p.settings.Get(headKey(old.Tenant)); head == nil || head.Version != uint64(old.Version) {
-			continue
-		}
-		next := old
-		for number, s := range settings {
-			if row := p.settings.Get(settingKey(old.Tenant, number)); row != nil {
-				s.copy(&next, &compiled(row).Policy)
-			}
-		}
-		if reflect.DeepEqual(next, old) {
-			continue
-		}
-		next.Version++
-		if wire, err := messages.FromPolicy(next); err == nil && p.rows.Merge(ctx, Row(wire)) == nil {
-			_ = p.settings.Merge(ctx, headRow(&next)) // it fails only while the table closes
+// derive returns the policy that follows from a stored one and the rows of its settings.
+func derive(p presence.Policy, row func(key []byte) *messages.Row) presence.Policy {
+	head := row(headKey(p.Tenant))
+	if written, err := parse(head); err == nil && written.Version > p.Version {
+		p = written
+	}
+	if head == nil || head.Version != uint64(p.Version) {
+		return p
+	}
+	for number, s := range settings {
+		if latest, err := parse(row(settingKey(p.Tenant, number))); err == nil && s.differs(&p, &latest) {
+			s.copy(&p, &latest)
+			p.Version = presence.Version(head.Version + 1)
 		}
 	}
+	return p
+}
+
+// combine adds a new head for each tenant in items whose policy lacks the latest value of some setting.
+func (p *Policies) combine(b *replicated.Batch, items iter.Seq[*replicated.Item]) {
+	seen := map[presence.TenantID]bool{}
+	for item := range items {
+		if t := compiled(item).Tenant; !seen[t] {
+			seen[t] = true
+			stored := p.Stored(t)
+			if next := derive(stored, b.Row); uint64(next.Version) > max(uint64(stored.Version), b.Row(headKey(t)).GetVersion()) {
+				b.Merge(headRow(next))
+			}
+		}
+	}
+}
+
+// recombine is like combine for policies that are in force. Another node may have derived them from other settings.
+func (p *Policies) recombine(ctx context.Context, items iter.Seq[*replicated.Item]) {
+	_ = p.settings.Derive(ctx, func(b *replicated.Batch) { p.combine(b, items) }) // it fails only while the table closes
+}
+
+// adopt puts in force the policies of the heads among items.
+func (p *Policies) adopt(items iter.Seq[*replicated.Item]) {
+	var rows []*messages.Row
+	for item := range items {
+		if x := compiled(item); x.Version != 0 {
+			rows = append(rows, policyRow(x.Policy))
+		}
+	}
+	_ = p.rows.Merge(context.Background(), rows...) // it fails only for an invalid row
 }

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"errors"
 	"reflect"
 	"testing"
 	"testing/synctest"
@@ -10,7 +9,6 @@ import (
 	"rollcall/internal/base/order"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
-	"rollcall/messages"
 	"rollcall/persistence/storetest"
 	"rollcall/presence"
 )
@@ -43,6 +41,10 @@ func TestEveryFieldBelongsToASetting(t *testing.T) {
 	}
 	if !reflect.DeepEqual(copied, full) {
 		t.Errorf("got %+v, want %+v", copied, full)
+	}
+	full.Rules.IdleAfter, full.Rules.AwayAfter, full.Grace, full.ChangeInterval, full.History = 1e9, 2e9, 3e9, 4e9, 5e9
+	if stored, err := parse(policyRow(full)); err != nil || !reflect.DeepEqual(stored, full) {
+		t.Errorf("%+v is stored as %+v, %v", full, stored, err)
 	}
 }
 
@@ -80,13 +82,14 @@ func TestSettingsOfTwoSidesMerge(t *testing.T) {
 				time.Sleep(time.Second)
 				ctx, p := t.Context(), sides[w.side].Get(tenant)
 				if w.how == "edit" {
-					ctx = NewContext(ctx, Edit{p, w.names})
+					ctx = NewContext(ctx, w.names)
 				}
 				w.change(&p)
 				p.Version = order.VersionAt(time.Now())
-				wire, err := messages.FromPolicy(p)
-				if testkit.Must(t, errors.Join(err, sides[w.side].rows.Merge(ctx, Row(wire)))); w.how != "old" {
-					testkit.Must(t, sides[w.side].WriteSettings(ctx, &p))
+				if side := sides[w.side]; w.how == "old" {
+					testkit.Must(t, side.rows.Merge(ctx, policyRow(p)))
+				} else {
+					testkit.Must(t, side.Edit(tenant, NamesFromContext(ctx)).Write(ctx, p))
 				}
 			}
 			for range 2 {
@@ -98,4 +101,57 @@ func TestSettingsOfTwoSidesMerge(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOptInHoldsAtEveryMomentOfAHeal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, tenant := replicatedtest.NewNet(t), presence.TenantID{1}
+		one, two := net.Open("n1"), net.Open("n2")
+		var strict *Policies
+		strict, err := Load(one.Table, storetest.New(1, time.Now), func(presence.TenantID) {
+			if !strict.Get(tenant).Rules.OptIn {
+				t.Error("a policy without opt-in has come into force")
+			}
+		})
+		testkit.Must(t, err)
+		other := open(t, two, Defaults{presence.Policy{History: time.Hour}, []string{"history"}})
+		replicatedtest.Meet(one)
+		replicatedtest.Meet(two)
+		write(t, strict, tenant, func(p *presence.Policy) { p.Rules.OptIn, p.History = true, 0 }, "optIn", "history")
+		for range 2 {
+			write(t, other, tenant, func(p *presence.Policy) { p.Grace = time.Minute }, "grace")
+		}
+		replicatedtest.Meet(one, two)
+		synctest.Wait()
+		if got := other.Get(tenant); !reflect.DeepEqual(got, strict.Get(tenant)) || got.Grace != time.Minute || got.History != 0 {
+			t.Errorf("got %+v and %+v", got, strict.Get(tenant))
+		}
+	})
+}
+
+func TestPolicyFollowsFromItsSettingsAfterACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x, tenant := replicatedtest.Lone(t), presence.TenantID{1}
+		write(t, open(t, x, Defaults{}), tenant, func(p *presence.Policy) { p.Rules.OptIn = true }, "optIn")
+		x.Reopen()
+		if got := open(t, x, Defaults{}).Get(tenant); !got.Rules.OptIn { // the store of whole policies is empty
+			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+// Release 1.0.0 writes the whole policy first, and then the settings with a head that has no policy.
+func TestSettingsOfTheReleaseBeforeCombine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, old := open(t, replicatedtest.Lone(t), Defaults{}), presence.DefaultPolicy(presence.TenantID{1})
+		write(t, p, old.Tenant, func(p *presence.Policy) { p.Rules.OptIn = true }, "optIn")
+		old.Grace, old.Version = time.Minute, order.VersionAt(time.Now())
+		head := settingRow(headKey(old.Tenant), old.Version, presence.DefaultPolicy(old.Tenant))
+		testkit.Must(t, p.settings.Merge(t.Context(), head, settingRow(settingKey(old.Tenant, 8), old.Version, settings[8].only(&old))))
+		testkit.Must(t, p.rows.Merge(t.Context(), policyRow(old)))
+		synctest.Wait()
+		if got := p.Get(old.Tenant); !got.Rules.OptIn || got.Grace != time.Minute {
+			t.Errorf("got %+v", got)
+		}
+	})
 }

@@ -13,6 +13,7 @@ import (
 
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
+	"rollcall/internal/base/policysetting"
 )
 
 // Policy holds the subcommands of the policy command.
@@ -53,7 +54,10 @@ func (c *PolicyShow) request(ctx context.Context, out io.Writer, method string, 
 	if err != nil {
 		return err
 	}
-	policy := map[string]any{"optIn": false, "mutualHiding": false, "withoutDevice": false} // a node omits these while they are false
+	policy := map[string]any{}
+	for _, name := range policysetting.Names(func(s policysetting.Setting) bool { return s.Optional }) {
+		policy[name] = false
+	}
 	if err := json.Unmarshal(body, &policy); err != nil {
 		return fmt.Errorf("answer of %s: %w", c.Admin, err)
 	}

@@ -1,0 +1,52 @@
+package policysetting
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"rollcall/presence"
+)
+
+func TestEverySettingSaysWhichValueRevealsLess(t *testing.T) {
+	for _, s := range All {
+		if s.conceal == nil {
+			t.Fatalf("%s does not say it", s.Name)
+		}
+	}
+	open := presence.DefaultPolicy(presence.TenantID{1})
+	closed := open
+	open.Rules.WithoutDevice = true
+	closed.Privacy, closed.Rules.Unseen, closed.Rules.OptIn, closed.Rules.Mutual = true, true, true, true
+	closed.History, closed.Quotas.TargetsHour, closed.Quotas.TargetsDay = 0, 1, 2
+	tuned := closed
+	tuned.Org, tuned.Grace, tuned.Quotas.Endpoints = "other", time.Minute, 1
+	for _, got := range []policy{Stricter(open, tuned), Stricter(closed, open)} {
+		if !reflect.DeepEqual(got, closed) {
+			t.Errorf("got %+v, want %+v", got, closed)
+		}
+	}
+}
+
+func TestStricterTrustsExactlyTheTenantsThatBothTrust(t *testing.T) {
+	home := presence.UserID{Tenant: presence.TenantID{9}}
+	var all []policy
+	for mode := range presence.BlockList + 1 {
+		for _, list := range [][]presence.TenantID{nil, {{1}, {2}}, {{2}, {3}}} {
+			all = append(all, policy{Tenant: home.Tenant, Federation: mode, List: list})
+		}
+	}
+	trusts := func(p policy, id byte) bool {
+		viewer := presence.UserID{Tenant: presence.TenantID{id}}
+		return presence.Decide(viewer, home, presence.CompileShared(&policy{}), presence.Compile(&p), false) == presence.Full
+	}
+	for _, a := range all {
+		for _, b := range all {
+			for id := byte(1); id <= 4; id++ {
+				if got := trusts(Stricter(a, b), id); got != (trusts(a, id) && trusts(b, id)) {
+					t.Errorf("%v %v and %v %v: tenant %d is trusted: %t", a.Federation, a.List, b.Federation, b.List, id, got)
+				}
+			}
+		}
+	}
+}

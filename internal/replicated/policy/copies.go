@@ -1,0 +1,91 @@
+package policy
+
+import (
+	"maps"
+
+	"rollcall/internal/base/policysetting"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// Copies collects the policies of several nodes, such as the parts of a backup, and combines them as a node would.
+type Copies struct {
+	rows    map[string]*messages.Row
+	tenants map[presence.TenantID]bool
+}
+
+// NewCopies returns an empty collection.
+func NewCopies() *Copies { return &Copies{map[string]*messages.Row{}, map[presence.TenantID]bool{}} }
+
+// AddPolicy adds one node's copy of a tenant's policy.
+func (c *Copies) AddPolicy(p presence.Policy) { c.AddRow(policyRow(p)) }
+
+// AddRow adds one node's copy of a row of this package. Like a node, it skips an invalid row.
+func (c *Copies) AddRow(r *messages.Row) {
+	p, err := parse(r)
+	if old := c.row(r.Key); err != nil || old != nil && !r.Replaces(old) {
+		return
+	}
+	if c.rows[string(r.Key)] = r; r.Key[0] != DefaultPrefix {
+		c.tenants[p.Tenant] = true
+	}
+}
+
+func (c *Copies) row(key []byte) *messages.Row { return c.rows[string(key)] }
+
+func (c *Copies) stored(t presence.TenantID) presence.Policy {
+	p, err := parse(c.row(policyKey(t)))
+	if err != nil {
+		p = presence.DefaultPolicy(t)
+	}
+	return derive(p, c.row)
+}
+
+func (c *Copies) inForce(t presence.TenantID) presence.Policy {
+	return readDefaults(c.row, Defaults{}).inForce(compile(c.stored(t))).Policy
+}
+
+// Restrictions is what must be added to older policies so that they reveal no more than newer ones.
+type Restrictions struct {
+	Defaults []*messages.Row
+	Policies []presence.Policy
+	// Settings has the names of the changed settings by tenant. The zero id stands for the default policy.
+	Settings map[presence.TenantID][]string
+}
+
+// RestrictionsSince compares c with older copies. The results have versions just below those of c, which therefore win
+// if a node that has them joins.
+func (c *Copies) RestrictionsSince(old *Copies) Restrictions {
+	r := Restrictions{Settings: map[presence.TenantID][]string{}}
+	amended := &Copies{rows: maps.Clone(old.rows)}
+	was := old.inForce(allTenants)
+	strict := policysetting.Stricter(was, c.inForce(allTenants))
+	strict.Tenant = someTenant
+	for number, s := range settings {
+		key := defaultKey(number)
+		if from, to := old.row(key).GetVersion(), c.row(key).GetVersion(); to > from && s.differs(&was, &strict) {
+			row := settingRow(key, presence.Version(max(from+1, to-1)), s.only(&strict))
+			amended.AddRow(row)
+			r.Defaults = append(r.Defaults, row)
+		}
+	}
+	r.note(allTenants, was, amended.inForce(allTenants))
+	for t := range c.tenants {
+		from, to := old.stored(t).Version, c.stored(t).Version
+		was := amended.inForce(t)
+		if strict := policysetting.Stricter(was, c.inForce(t)); to > from && r.note(t, was, strict) {
+			strict.Version = max(from+1, to-1)
+			r.Policies = append(r.Policies, strict)
+		}
+	}
+	return r
+}
+
+// note records the settings in which two policies of a tenant differ, and reports whether there are any.
+func (r *Restrictions) note(t presence.TenantID, a, b presence.Policy) bool {
+	names := policysetting.Names(func(s policysetting.Setting) bool { return s.Differs(&a, &b) })
+	if len(names) > 0 {
+		r.Settings[t] = names
+	}
+	return len(names) > 0
+}
