@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 
@@ -42,7 +43,7 @@ func NewBackupReader(r io.Reader) *BackupReader { return backup.NewBackupReader(
 func (s *Store) source() backup.Source {
 	return backup.Source{
 		Node: s.node, Now: s.cfg.Now, Failure: s.failure, Reader: s.reader, Users: s.users, Feed: s.feed, Policies: s.policies,
-		Rows: s.rows,
+		Rows: s.rows, Scrub: s.db.Scrub,
 	}
 }
 
@@ -50,7 +51,13 @@ func (s *Store) source() backup.Source {
 // h.Node and h.Taken. progress may be nil, and is called for every user. Commits continue meanwhile, but Close waits,
 // so end a running backup through ctx or w first.
 func (s *Store) Backup(ctx context.Context, w io.Writer, h BackupHead, progress func(BackupCount)) (BackupCount, error) {
-	return s.source().Backup(ctx, w, h, progress)
+	count, err := s.source().Backup(ctx, w, h, progress)
+	if err == nil {
+		s.results.Report(backupPart.OK())
+	} else if ctx.Err() == nil && !errors.Is(err, backup.ErrWrite) {
+		s.results.Report(backupPart.Failing(remedyCheck, "The store could not be read for the last backup: %v", err))
+	}
+	return count, err
 }
 
 // Check reads a snapshot of the whole store, verifies every checksum and counts the contents. Then it recomputes the

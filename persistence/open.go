@@ -214,6 +214,7 @@ func (s *Store) start() {
 		})
 	})
 	run(&s.jobs, func() { s.db.Reclaim(s.writer.Pad) })
+	run(&s.jobs, s.db.KeepScrubbing)
 	if cfg.ProbeSyncs && !cfg.NoSync {
 		run(&s.jobs, func() { s.probe.Run(ctx, cfg.Dir, cfg.faults.SyncFile, cfg.Log) })
 	}
@@ -240,6 +241,9 @@ func (s *Store) sweep() (again bool) {
 	}
 	if err != nil {
 		s.cfg.Log.Warn("the change feed could not be trimmed", "error", err)
+		s.results.Report(feedPart.Warning(remedyCheck, "The change feed could not be trimmed, so it keeps growing: %v", err))
+	} else {
+		s.results.Report(feedPart.OK())
 	}
 	return s.failure.Err() == nil && s.closing.Err() == nil
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"rollcall/internal/base/condition"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/persistence/internal/badgerdb"
@@ -35,6 +36,7 @@ type Store struct {
 	probe   datadir.SyncProbe
 	metrics *metrics
 	panics  *panics.Log
+	results condition.Board
 
 	db         *badgerdb.DB
 	writer     *writer.Writer

@@ -328,6 +328,7 @@ func (n *Node) open(c *Config) (err error) {
 	if n.store, err = persistence.Open(store); err != nil {
 		return err
 	}
+	n.conditions.Watch(n.store.Conditions)
 	if err := n.openActors(c); err != nil {
 		return err
 	}

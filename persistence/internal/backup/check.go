@@ -58,6 +58,7 @@ type CheckReport struct {
 	WrongShards  []uint16 `json:"wrongShards,omitempty"`
 	Aside        int      `json:"aside"` // unreadable values, found now or quarantined in the last week
 	AsideOf      []string `json:"asideOf,omitempty"`
+	Damage       string   `json:"damage,omitempty"` // describes a damaged file
 }
 
 // maxFindings limits the length of each list in a CheckReport.
@@ -67,6 +68,9 @@ var ErrCheck = errors.New("persistence: the check has found something wrong")
 
 // err returns ErrCheck with the counts if the report has findings, and nil otherwise.
 func (r *CheckReport) err() error {
+	if r.Damage != "" {
+		return fmt.Errorf("%w: %s", ErrCheck, r.Damage)
+	}
 	if r.Orphans+r.Ghosts+r.Ahead+r.WrongDigests+r.Aside == 0 {
 		return nil
 	}
@@ -82,7 +86,7 @@ const overdue = 2 * time.Minute
 
 // Check verifies and counts everything in a snapshot of the store. Then it recomputes the digest of every shard.
 func (s Source) Check(ctx context.Context, c CheckConfig) (CheckReport, error) {
-	k := &check{cfg: c, now: s.Now(), report: CheckReport{Node: s.Node}}
+	k := &check{cfg: c, now: s.Now(), report: CheckReport{Node: s.Node, Damage: s.damage(ctx)}}
 	err := s.Reader.View(func(txn *badger.Txn) error {
 		if err := k.keys(ctx, s.Reader, txn); err != nil {
 			return err

@@ -79,6 +79,8 @@ type Coverage struct {
 	Table  bool              `json:"table"`  // it had joined its cluster, and had all of the replicated table on its disk
 	Ack    int               `json:"ack"`    // the fewest nodes on which an acknowledged change may be; 0 for all replicas
 	Stores map[string]string `json:"stores"` // the names of the members in its roster that store users, by id
+	// Damage describes a damaged file of the store. The part then has what could be read, and is a current copy of nothing.
+	Damage string `json:"damage,omitempty"`
 
 	// Erasures, if not nil, selects what the part leaves out although the store has it. It is not written.
 	Erasures Erasures `json:"-"`

@@ -39,6 +39,22 @@ type Source struct {
 	Feed     *feed.Log
 	Policies policies.Table
 	Rows     rows.Table
+	Scrub    func(context.Context) (damage string) // see badgerdb.DB.Scrub
+}
+
+// scrubTime limits the scrub before a backup or a check, whose receiver hears nothing meanwhile. For a store that needs
+// longer, the last scrub in the background counts.
+const scrubTime = 10 * time.Second
+
+// damage describes a damaged file of the store, or returns "".
+func (s Source) damage(ctx context.Context) (found string) {
+	ctx, cancel := context.WithTimeout(ctx, scrubTime)
+	defer cancel()
+	_ = s.Reader.View(func(*badger.Txn) error { // it keeps the store open, and the caller's own view fails too
+		found = s.Scrub(ctx)
+		return nil
+	})
+	return found
 }
 
 // largeCopy is the size above which a user is split into several records.
@@ -46,6 +62,12 @@ const largeCopy = 256 << 10
 
 // Backup writes a snapshot of the store to w, as one part of a backup. See persistence.Store.Backup.
 func (s Source) Backup(ctx context.Context, w io.Writer, h BackupHead, progress func(BackupCount)) (BackupCount, error) {
+	if h.Coverage != nil {
+		c := *h.Coverage
+		if c.Damage = s.damage(ctx); c.Damage != "" {
+			c.Shards, c.Table, h.Coverage = nil, false, &c
+		}
+	}
 	h.Node, h.Taken = s.Node, s.Now().UTC()
 	b, err := newPartWriter(w, &h)
 	if err != nil {

@@ -95,6 +95,7 @@ type DB struct {
 	compactions *compactionGuard
 	buffers     tableBuffers
 	tables      atomic.Int64
+	damage      atomic.Value // the string that Damage returns
 
 	flattening    sync.Mutex // held during Badger's Flatten, which must not run twice at once; guards flattenWanted
 	flattenWanted func() bool

@@ -37,8 +37,12 @@ type Area struct {
 	Log    *slog.Logger
 	Losses prometheus.Counter
 
-	onLoss atomic.Pointer[func(shard uint16)]
+	onLoss   atomic.Pointer[func(shard uint16)]
+	lastLoss atomic.Int64 // in Unix seconds
 }
+
+// LastLoss returns when this process last quarantined a value, or the start of 1970.
+func (a *Area) LastLoss() time.Time { return time.Unix(a.lastLoss.Load(), 0) }
 
 // OnLoss sets the function that is called with the shard of each quarantined value of a user.
 func (a *Area) OnLoss(f func(shard uint16)) { a.onLoss.Store(&f) }
@@ -122,6 +126,7 @@ func (a *Area) Move(b *writer.Batch, bad *kv.Unreadable) error {
 }
 
 func (a *Area) report(bad *kv.Unreadable) {
+	a.lastLoss.Store(a.Now().Unix())
 	a.Losses.Inc()
 	a.Log.Error("a stored value could not be read and was put aside", "of", kv.Describe(bad.Key), "error", bad.Err)
 	if f := a.onLoss.Load(); f != nil && kv.IsUserKey(bad.Key) {

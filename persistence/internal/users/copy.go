@@ -223,14 +223,16 @@ func (t *Table) Walk(ctx context.Context, txn *badger.Txn, shard []byte, bad fun
 	defer w.end()
 	for ctx.Err() == nil && w.next() {
 		one := &Stored{Commit: Commit{User: kv.OwnerID(w.current[2:])}, Shard: binary.BigEndian.Uint16(w.current)}
+		readable := false // the checksum of a value covers its key, so without one the ID may be wrong
 		err := w.each(func(k kv.Kind, item *badger.Item) error {
 			err := kv.Open(item, func(payload []byte) error { return one.add(item.Key(), payload) })
 			if bad := kv.AsUnreadable(err); bad != nil {
 				w.report(bad.Key)
 			}
+			readable = readable || err == nil
 			return t.reader.SkipUnreadable(err)
 		})
-		if err == nil {
+		if err == nil && readable {
 			err = each(one)
 		}
 		if err != nil {

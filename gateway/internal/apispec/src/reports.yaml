@@ -555,6 +555,7 @@ components:
         wrongShards: {type: array, items: *int}
         aside: {type: integer, description: Values that could not be read and were quarantined.}
         asideOf: *strings
+        damage: {type: string, description: Describes a damaged file of the store.}
     BackupReport:
       type: object
       required: [members, older, missing]
