@@ -2,6 +2,7 @@ package native
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -103,7 +104,8 @@ func (a *connectorRoutes) addLink(w http.ResponseWriter, r *http.Request, id *au
 // itself, because a connector that is not running would never learn of the link.
 func (a *connectorRoutes) removeLink(_ http.ResponseWriter, r *http.Request, id *auth.Identity) (any, error) {
 	link := strings.ToLower(strings.TrimSpace(r.PathValue("id")))
-	ctx, cancel := requestContext(r)
+	// The calendar is a second write, which must follow even if the caller leaves.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), requestTimeout)
 	defer cancel()
 	var behind error
 	if connectorstore.IsLinkID(link) && !slices.ContainsFunc(a.store.Links(id.User), func(l messages.OwnLinkJSON) bool { return l.ID == link }) {

@@ -133,10 +133,10 @@ func (a *API) revoke(q *query) (*RevokeReport, error) {
 			r.From, r.Reason = min(r.From, old.From), cmp.Or(old.Reason, r.Reason)
 		}
 	}
-	report, err := a.writeRevocation(q, r, replace, "tokens revoked")
-	if err != nil {
+	if err := clusterdata.Of(a.actors).Revocations.Write(q.request.Context(), r, replace); err != nil {
 		return nil, err
 	}
+	report := a.confirmRevocation(q, r, "tokens revoked")
 	if a.awaitNewTokens(q.request.Context(), r); report.Closed > 0 {
 		return report, nil
 	}
@@ -197,12 +197,14 @@ func (a *API) liftRevocation(q *query) (report *RevokeReport, err error) {
 	if len(lifts) == 0 {
 		lifts = append(lifts, r) // store the lift even if nothing is revoked, so that it is ordered against concurrent revocations
 	}
-	for _, old := range lifts {
-		lift := &messages.Revocation{Tenant: r.Tenant, Mri: old.Mri, Application: old.Application, Name: old.Name, From: r.From, Lifted: true}
-		one, err := a.writeRevocation(q, lift, true, "revocation lifted")
-		if err != nil {
-			return nil, err
-		}
+	for i, old := range lifts {
+		lifts[i] = &messages.Revocation{Tenant: r.Tenant, Mri: old.Mri, Application: old.Application, Name: old.Name, From: r.From, Lifted: true}
+	}
+	if err := clusterdata.Of(a.actors).Revocations.Lift(q.request.Context(), lifts); err != nil {
+		return nil, err
+	}
+	for _, lift := range lifts {
+		one := a.confirmRevocation(q, lift, "revocation lifted")
 		if report == nil || one.Nodes < report.Nodes {
 			report = one
 		}
@@ -218,18 +220,15 @@ func addressKey(r *messages.Revocation) string {
 	return r.Key()
 }
 
-// writeRevocation writes a revocation or its lifting, and then asks every node whether it has stored it.
-func (a *API) writeRevocation(q *query, r *messages.Revocation, replace bool, what string) (*RevokeReport, error) {
-	if err := clusterdata.Of(a.actors).Revocations.Write(q.request.Context(), r, replace); err != nil {
-		return nil, err
-	}
+// confirmRevocation asks every node whether it has stored a revocation or its lifting.
+func (a *API) confirmRevocation(q *query, r *messages.Revocation, what string) *RevokeReport {
 	answers, missing := survey[int](q.request.Context(), a.surveyor, "revoke", r.Encode())
 	report := &RevokeReport{Revocation: revocationReport(r), Nodes: len(answers), Missing: missing}
 	for _, from := range answers {
 		report.Closed += from.Answer
 	}
 	q.audit(what, "nodes", report.Nodes, "missing", len(missing))
-	return report, nil
+	return report
 }
 
 // localRevoke returns once this node has stored a revocation, with the number of connections that it has closed.
