@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -11,7 +12,11 @@ import (
 )
 
 // lastBackupPrefix is the whole key of the row whose version is the time of the last good backup, in Unix milliseconds.
+// A row that replaces one from a wrong clock needs a still later version, and has the time as its origin.
 const lastBackupPrefix = 'b'
+
+// maxBackupAhead is how far the time of a backup may be in the future before it counts as unknown.
+const maxBackupAhead = time.Minute
 
 // LastBackup is the time of the last good backup that this node knows of. Its methods are safe for concurrent use.
 type LastBackup struct {
@@ -33,7 +38,9 @@ func LoadLastBackup(table *replicated.Table, now func() time.Time, metrics prome
 // Time returns the time of the last good backup, or the zero time if there was none.
 func (l *LastBackup) Time() time.Time {
 	if item := l.rows.Get([]byte{lastBackupPrefix}); item != nil {
-		return time.UnixMilli(int64(item.Version)).UTC()
+		if t := time.UnixMilli(int64(cmp.Or(item.Origin, item.Version))); t.Sub(l.now()) <= maxBackupAhead {
+			return t.UTC()
+		}
 	}
 	return time.Time{}
 }
@@ -41,7 +48,11 @@ func (l *LastBackup) Time() time.Time {
 // row returns the row for a time. A time in the future counts as now, because it would hide the failure of all backups
 // until then.
 func (l *LastBackup) row(taken time.Time) *messages.Row {
-	return &messages.Row{Key: []byte{lastBackupPrefix}, Version: uint64(min(taken.UnixMilli(), l.now().UnixMilli()))}
+	row := &messages.Row{Key: []byte{lastBackupPrefix}, Version: uint64(min(taken.UnixMilli(), l.now().UnixMilli()))}
+	if old := l.rows.Get(row.Key); old != nil && old.Version >= row.Version && l.Time().UnixMilli() < int64(row.Version) {
+		row.Version, row.Origin = old.Version+1, row.Version
+	}
+	return row
 }
 
 // Record writes the time of a good backup, which counts unless a later one is known. It ignores a time before 1970.

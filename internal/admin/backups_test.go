@@ -91,3 +91,18 @@ func TestLastBackupNeverGoesBackOrIntoTheFuture(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupUnderAWrongClockHidesNoLaterOne(t *testing.T) {
+	right := time.Date(2030, 1, 31, 2, 0, 0, 0, time.UTC)
+	now := right.AddDate(0, 0, 400)
+	last, err := LoadLastBackup(replicatedtest.Lone(t).Table, func() time.Time { return now }, prometheus.NewRegistry())
+	err = errors.Join(err, last.Record(t.Context(), now))
+	if now = right; err != nil || !last.Time().IsZero() {
+		t.Errorf("with the right clock: %v, %v", last.Time(), err)
+	}
+	for _, step := range [][2]time.Duration{{-time.Hour, -time.Hour}, {0, 0}, {-time.Minute, 0}} {
+		if err := last.Record(t.Context(), now.Add(step[0])); err != nil || last.Time().Sub(now) != step[1] {
+			t.Errorf("after %v: %v, %v", step[0], last.Time(), err)
+		}
+	}
+}
