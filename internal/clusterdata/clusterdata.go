@@ -20,6 +20,7 @@ import (
 	"rollcall/internal/replicated/names"
 	"rollcall/internal/replicated/oldnodes"
 	"rollcall/internal/replicated/policy"
+	"rollcall/internal/replicated/restores"
 	"rollcall/internal/replicated/revocation"
 	"rollcall/internal/replicated/signouts"
 	"rollcall/persistence"
@@ -38,6 +39,7 @@ type Data struct {
 	Companies   *company.Companies
 	Names       *names.Names
 	IDRules     *idrules.Rules
+	Restores    *restores.Restores
 	History     *clusterhistory.Service
 }
 
@@ -93,6 +95,9 @@ func (d *Data) load(c Config, now func() time.Time) (err error) {
 	}
 	if d.Revocations, err = revocation.Load(d.Table, c.Disk, now); err != nil {
 		return fmt.Errorf("load the revocations of tokens: %w", err)
+	}
+	if d.Restores, err = restores.Load(d.Table, now); err != nil {
+		return fmt.Errorf("load the times of restores: %w", err)
 	}
 	if d.Keys, err = apikey.Load(d.Table, now); err != nil {
 		return fmt.Errorf("load the API keys: %w", err)

@@ -172,11 +172,6 @@ func SwitchRecord() Record { return Record{kind: kindSwitch} }
 // PhotoRecord returns the record, without a value, to which a user's photo is attached.
 func PhotoRecord(mri string) Record { return Record{mri: mri, kind: kindPhoto} }
 
-// IsPhotoOrProfile reports whether r is a photo or a field of a Profile, or its removal.
-func (r *Record) IsPhotoOrProfile() bool {
-	return r.kind == kindPhoto || slices.Contains(profileKinds[:], r.kind)
-}
-
 // PhotoOwner returns the user's MRI if r adds or replaces a photo, and otherwise "".
 func (r *Record) PhotoOwner() string {
 	if (r.kind == kindPhoto || r.kind == kindOwnPhoto) && len(r.Value) > 0 {

@@ -17,6 +17,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/policy"
+	"rollcall/internal/replicated/restores"
 	"rollcall/messages"
 	"rollcall/panics"
 	"rollcall/presence"
@@ -75,6 +76,7 @@ type Env struct {
 	Panics   *panics.Log
 	Tables   *replicated.Table
 	Policies *policy.Policies
+	Restores *restores.Restores
 	Stalls   Stalls
 	Metrics  Metrics
 

@@ -334,8 +334,8 @@ func (u *user) commit(f *pendingCommit) {
 		f.version = max(r.sentAs, r.version) + 1
 		r.clock.Observe(f.version)
 	} else if f.announced || r.version == 0 && !onlyChoices && !onlyCleared {
-		// The new version must exceed the policy's, which may have been set in the same millisecond.
-		r.clock.Observe(r.policy().Version)
+		// The new version must exceed the policy's and a restore's, which may be from the same millisecond.
+		r.clock.Observe(max(r.policy().Version, r.env.Restores.Floor()))
 		// Use the cluster's latest time and not the local one. Viewers may already have the version of a policy that
 		// was set on a node whose clock is ahead.
 		f.version = r.clock.Next(u.owner.Latest(now))

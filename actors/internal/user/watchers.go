@@ -341,12 +341,12 @@ func (w *watchers) seen(v presence.View) presence.State {
 	return w.record.state.Public().Seen(v)
 }
 
-// shownVersion returns the version of the state that a viewer sees. A block or policy can change what the viewer sees,
+// shownVersion returns the version of the state that a viewer sees. A block, policy or restore can change that state,
 // so their versions count too. All these versions are stored, so a client never sees one go back, whichever owner
 // answers. If the view is Unknown, blocks are ignored, because that viewer must not learn when they were made.
 func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.Version {
 	p := w.record.env.Policies
-	version := max(1, p.Of(v.Tenant).Version, p.Of(w.record.id.Tenant).Version)
+	version := max(1, p.Of(v.Tenant).Version, p.Of(w.record.id.Tenant).Version, w.record.env.Restores.Floor())
 	if view != presence.Unknown {
 		version = max(version, w.record.block(v).Stamp.Version)
 	}

@@ -199,7 +199,7 @@ func TestCopiesKeepOutTheFormerUserOfALeaver(t *testing.T) {
 			rows := ms[0].node.Disk.List(nil)
 			time.Sleep(time.Second)
 			ms[0].apply(listed(1, "", false), leaves)
-			rows = append(rows, slices.DeleteFunc(ms[0].node.Disk.List(nil), func(r *messages.Row) bool { return !Deactivates(r) && !IsLeaver(r) })...)
+			rows = append(rows, slices.DeleteFunc(ms[0].node.Disk.List(nil), func(r *messages.Row) bool { return !Deactivates(r) && KindOf(r) != 'x' })...)
 			var copies Copies
 			for _, r := range rows {
 				copies.Add(r)

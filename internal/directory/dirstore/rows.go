@@ -88,21 +88,14 @@ func Deactivates(row *messages.Row) bool {
 	return ok && headOf(row.Value).inactive
 }
 
-// IsPhotoOrProfile reports whether a stored row holds or removes a photo, or a field that people set for themselves.
-func IsPhotoOrProfile(row *messages.Row) bool {
+// KindOf returns the byte that stands for the kind of a stored row's record, or 0 if the row holds no known record.
+func KindOf(row *messages.Row) byte {
 	if !IsRow(row) {
-		return false
+		return 0
 	}
-	r, known := recordOf(row)
-	return known && r.IsPhotoOrProfile()
-}
-
-// IsLeaver reports whether a stored row records that a source has deleted a person, under whichever user.
-func IsLeaver(row *messages.Row) bool {
-	if !IsRow(row) {
-		return false
+	if _, known := recordOf(row); !known {
+		return 0
 	}
-	r, known := recordOf(row)
-	c, _ := r.AsCutoff()
-	return known && c.IsLeft()
+	_, rest, _ := bytes.Cut(row.Key[replicated.RestAt:], []byte{0})
+	return rest[0]
 }

@@ -101,7 +101,11 @@ func (s *Service) SetEnabled(ctx context.Context, id presence.TenantID, on bool)
 	if err := s.canEnable(); on && err != nil {
 		return err
 	}
-	return s.write(ctx, id, func(w *writer) (*directory.Plan, error) { return w.before.PlanSwitch(on), nil })
+	return s.write(ctx, id, func(w *writer) (*directory.Plan, error) {
+		p := w.before.PlanSwitch(on)
+		w.suspendLockOuts(p)
+		return p, nil
+	})
 }
 
 func (s *Service) write(ctx context.Context, id presence.TenantID, plan func(*writer) (*directory.Plan, error)) error {

@@ -21,6 +21,7 @@ import (
 
 	"rollcall/cmd/serve"
 	"rollcall/internal/admin"
+	"rollcall/internal/base/pause"
 	"rollcall/messages"
 	"rollcall/persistence"
 )
@@ -94,20 +95,7 @@ func (b *Backup) Run(ctx context.Context, stdout io.Writer, stderr display.Stder
 	if b.Data != "" {
 		return writeBackup(ctx, b.Output, stdout, to, func(out *backupfile.Output) error { return b.fromDirectory(ctx, out, m) })
 	}
-	plan, err := b.plan(ctx)
-	if err != nil {
-		return err
-	}
-	if b.Dir != "" {
-		return b.intoDirectory(ctx, plan, to, m)
-	}
-	if err := writeBackup(ctx, b.Output, stdout, to, func(out *backupfile.Output) error { return plan.copyParts(ctx, out, m) }); err != nil {
-		return err
-	}
-	if plan.report(ctx, m); b.All && plan.liveMissing && !plan.Complete() {
-		return errors.New("live members did not answer, so the backup lacks their parts")
-	}
-	return nil
+	return b.fromNodes(ctx, stdout, to, m)
 }
 
 // writeBackup lets fill write a backup to the named file, or to stdout if the name is "-".
@@ -150,7 +138,7 @@ func (b *Backup) intoDirectory(ctx context.Context, plan *backupPlan, to backupf
 	if m.Printf("written and verified: %s", name); !plan.Complete() {
 		return errors.New("the backup is incomplete: it is kept, and no other one was removed")
 	}
-	if plan.LacksMember() && len(plan.parts) == 1 { // the other node may have made a better backup while it was cut off
+	if plan.LacksMember() && plan.good == 1 { // the other node may have made a better backup while it was cut off
 		m.Printf("no other backup is removed until the missing node is back, replaced or forgotten")
 		return nil
 	}
@@ -200,6 +188,8 @@ type backupPart struct {
 	via    *source
 	member string
 	byID   bool // the request names the member, so it works even if a load balancer passes it to another node
+
+	interrupted bool // the member may still be reserved for a node that has died while it fetched the part
 }
 
 // backupPlan lists the parts of a backup of running nodes.
@@ -208,14 +198,11 @@ type backupPlan struct {
 	parts       []backupPart
 	began       time.Time // the time of the first snapshot
 	liveMissing bool      // a member that is not known to be dead has no part
+	lacksAsked  bool      // a node that was asked for its part has given no good one
 }
 
 // plan decides which members' parts the backup will have.
-func (b *Backup) plan(ctx context.Context) (*backupPlan, error) {
-	sources, err := findNodes(ctx, b.Admin, b.Credential)
-	if err != nil {
-		return nil, err
-	}
+func (b *Backup) plan(ctx context.Context, sources []source) (*backupPlan, error) {
 	plan, seen := &backupPlan{coverage: coverage{askedAll: b.All || b.Dir != ""}}, map[string]bool{}
 	for i := range sources {
 		s := &sources[i]
@@ -251,12 +238,16 @@ func (b *Backup) plan(ctx context.Context) (*backupPlan, error) {
 }
 
 // copyParts writes the parts in turn, and judges from them whether the backup is complete.
-func (p *backupPlan) copyParts(ctx context.Context, out io.Writer, m *display.Progress) error {
+func (p *backupPlan) copyParts(ctx context.Context, out *backupfile.Output, m *display.Progress) error {
 	heads := make([]persistence.BackupHead, len(p.parts))
 	for i, part := range p.parts {
 		var err error
 		if heads[i], err = part.copy(ctx, out, i+1, len(p.parts), m); err != nil {
-			return err
+			return blame(part, out, err)
+		}
+		if damage := damageOf(heads[i]); damage != "" {
+			p.lacksAsked = true
+			m.Printf("! %s counts as missing, because its store is damaged (%s): see rollcall health", adminapi.MemberLabel(&part.via.report, part.member), display.Plain(damage))
 		}
 	}
 	p.Add(heads)
@@ -280,27 +271,35 @@ func (p *backupPlan) report(ctx context.Context, m *display.Progress) {
 
 // findNodes fetches each node's view of the cluster. It fails unless they are distinct nodes of one cluster.
 func findNodes(ctx context.Context, admins []string, token adminapi.Credential) ([]source, error) {
+	var silent error
+	sources, err := findAnswering(ctx, admins, token, func(err error) { silent = cmp.Or(silent, err) })
+	return sources, cmp.Or(silent, err)
+}
+
+// findAnswering is like findNodes, but calls skip for a node that does not answer, unless no other one is left.
+func findAnswering(ctx context.Context, admins []string, token adminapi.Credential, skip func(error)) (sources []source, err error) {
 	if len(admins) > persistence.MaxBackupParts {
 		return nil, fmt.Errorf("--admin: %d nodes are more than %d", len(admins), persistence.MaxBackupParts)
 	}
-	sources := make([]source, len(admins))
 	for i, address := range admins {
-		s := &sources[i]
-		s.Client = adminapi.Client{Admin: address, Credential: token}
+		s := source{Client: adminapi.Client{Admin: address, Credential: token}}
 		body, err := s.Do(ctx, "GET", "/admin/v1/cluster")
-		if err != nil {
+		if err != nil && len(sources) == 0 && i == len(admins)-1 {
 			return nil, err
+		} else if err != nil {
+			skip(err)
+			continue
 		}
 		if err := json.Unmarshal(body, &s.report); err != nil || s.report.Self == "" {
 			return nil, errors.Join(fmt.Errorf("%s did not answer with a cluster: is it a node of this version?", address), err)
 		}
-		if s.report.Cluster != sources[0].report.Cluster {
+		if sources = append(sources, s); s.report.Cluster != sources[0].report.Cluster {
 			return nil, fmt.Errorf("%s is of cluster %q, %s of %q: all nodes of a backup must be in one cluster",
-				admins[0], display.Plain(sources[0].report.Cluster), address, display.Plain(s.report.Cluster))
+				sources[0].Admin, display.Plain(sources[0].report.Cluster), address, display.Plain(s.report.Cluster))
 		}
-		for j := range i {
+		for j := range len(sources) - 1 {
 			if sources[j].report.Self == s.report.Self {
-				return nil, fmt.Errorf("%s and %s are the same node, %s", admins[j], address, s.label())
+				return nil, fmt.Errorf("%s and %s are the same node, %s", sources[j].Admin, address, s.label())
 			}
 		}
 	}
@@ -325,6 +324,9 @@ func missingMembers(sources []source) (labels []string) {
 	return labels
 }
 
+// releaseWait exceeds the time after which a member ends a transfer that nobody fetches.
+const releaseWait = 50 * time.Second
+
 // copy streams a member's part of the backup to out and verifies it while copying. It returns the part's head.
 func (p backupPart) copy(ctx context.Context, out io.Writer, part, of int, m *display.Progress) (head persistence.BackupHead, err error) {
 	s, label, began := p.via, adminapi.MemberLabel(&p.via.report, p.member), time.Now()
@@ -333,6 +335,9 @@ func (p backupPart) copy(ctx context.Context, out io.Writer, part, of int, m *di
 		path = fmt.Sprintf("/admin/v1/backups/part?member=%s&part=%d&of=%d", url.QueryEscape(p.member), part, of)
 	}
 	body, err := s.Stream(ctx, path)
+	for err != nil && p.interrupted && time.Since(began) < releaseWait && pause.For(ctx, time.Second) == nil {
+		body, err = s.Stream(ctx, path)
+	}
 	if err != nil {
 		return head, fmt.Errorf("the part of %s: %w", label, err)
 	}
@@ -346,7 +351,7 @@ func (p backupPart) copy(ctx context.Context, out io.Writer, part, of int, m *di
 	for err == nil {
 		var record persistence.BackupRecord
 		if record, err = r.Read(); err == nil {
-			err = record.EachRow(rows.Add)
+			err = backupfile.Visitor{Row: rows.Add}.Visit(record)
 			m.Update("%s: %d users, %s", label, r.Count().Users, display.Size(r.Count().Bytes))
 		}
 	}
@@ -364,7 +369,7 @@ func (p backupPart) copy(ctx context.Context, out io.Writer, part, of int, m *di
 type Restore struct {
 	Data     string   `required:"" placeholder:"DIR" help:"Data directory to make: an empty one, or one that does not exist."`
 	Replace  bool     `help:"Allow --data to hold a stopped node's data, which is kept as DIR.before-TIME."`
-	Reapply  []string `sep:"none" placeholder:"NEWER" help:"A newer backup or a stopped node's data directory, whose erasures, revocations, deactivations, withdrawn consent, blocks and removed links, photos and profile fields stay in force. May be repeated."`
+	Reapply  []string `sep:"none" placeholder:"NEWER" help:"A newer backup or a stopped node's data directory, whose restrictions stay in force: erasures, revocations, deactivations, stricter policies and people's privacy choices. May be repeated."`
 	Identity string   `placeholder:"FILE" help:"File with the secret key of backups that are encrypted with age."`
 	Cluster  string   `help:"Cluster that the backups must come from. Default: any, but the same for all."`
 	JSON     bool     `name:"json" help:"Print the result as JSON, one value per line."`

@@ -373,6 +373,10 @@ func storeFaults(b *strings.Builder, of string, r *persistence.CheckReport) {
 			fmt.Fprintf(b, "    and %d more\n", n-len(which))
 		}
 	}
+	if r.Damage != "" {
+		fault(1, "damaged file", "the node would not start again, so do not restart it: rollcall health has the remedy", []string{r.Damage})
+		return // the other findings may follow from it, and their advice would do harm
+	}
 	fault(r.Orphans, "values that nothing reads", "another version wrote them, or a bug did: report it", r.OrphanKeys)
 	fault(r.Ghosts, "ghosts, sessions of devices that nothing would end", "anything published for these users ends them; report it", r.GhostUsers)
 	fault(r.Ahead, "users with a time in the future", "a clock is or was wrong: see docs/guarantees.md, clocks", r.AheadUsers)

@@ -22,6 +22,7 @@ type coverage struct {
 	judged    bool // some part says what it covers
 	ackAlone  bool // some node may have acknowledged changes that it alone has
 	noTable   bool // no part has a current copy of the replicated table
+	good      int  // the number of parts from undamaged stores
 	unsettled int  // the number of shards of which no part has a current copy
 }
 
@@ -56,6 +57,7 @@ func (c *coverage) Add(parts []persistence.BackupHead) {
 			unknown = true
 			continue
 		}
+		c.Expect(nodeID(p.Node), "")
 		for id, name := range p.Coverage.Stores {
 			c.Expect(id, name)
 		}
@@ -65,7 +67,10 @@ func (c *coverage) Add(parts []persistence.BackupHead) {
 		c.judged, c.ackAlone, table = true, c.ackAlone || p.Coverage.Ack == 1, table || p.Coverage.Table
 	}
 	for _, p := range parts {
-		delete(c.missing, nodeID(p.Node))
+		if damageOf(p) == "" {
+			delete(c.missing, nodeID(p.Node))
+			c.good++
+		}
 	}
 	if table {
 		c.NotReady = ""
@@ -73,6 +78,14 @@ func (c *coverage) Add(parts []persistence.BackupHead) {
 	if !unknown {
 		c.noTable, c.unsettled = !table, shard.Count-settled.Len()
 	}
+}
+
+// damageOf returns what was damaged in the store of a part, or "".
+func damageOf(p persistence.BackupHead) string {
+	if p.Coverage == nil {
+		return ""
+	}
+	return p.Coverage.Damage
 }
 
 // Judged reports whether any part says what it covers. Those of stopped nodes and earlier releases do not.
@@ -96,6 +109,8 @@ func (c coverage) Verdict() string {
 	slices.Sort(labels)
 	missing := "not in this backup: " + strings.Join(labels, ", ")
 	switch {
+	case c.judged && c.good == 0:
+		return "the backup is INCOMPLETE, because it has only what could be read of damaged stores"
 	case len(labels) > 1, len(labels) == 1 && c.ackAlone:
 		advice := "give --all at a node that reaches them"
 		if c.askedAll {

@@ -18,6 +18,7 @@ import (
 
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/directory/source/scim"
+	"rollcall/internal/replicated/restores"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -40,7 +41,8 @@ type restored struct {
 // reapplied describes what a restore has taken from the newer data.
 type reapplied struct {
 	reapply.Count
-	Until time.Time `json:"until"` // neither the backup nor the newer data knows of anything later
+	Settings map[string][]string `json:"settings,omitempty"` // see reapply.Ledger.SettingsSince
+	Until    time.Time           `json:"until"`              // neither the backup nor the newer data knows of anything later
 
 	move func(*messages.Row) *messages.Row // see reapply.Ledger.MovedSince
 }
@@ -81,7 +83,7 @@ func (r restoration) Run(ctx context.Context, stdin io.Reader, m *display.Progre
 		},
 	}
 	for _, given := range r.Files {
-		name, err := resolve(given, r.Cluster, m)
+		name, err := resolve(ctx, in, given, r.Cluster, m)
 		if err == nil {
 			err = in.Keep(ctx, name, r.Data)
 		}
@@ -104,7 +106,7 @@ func (r restoration) Run(ctx context.Context, stdin io.Reader, m *display.Progre
 		for _, row := range derived {
 			rows.Add(row)
 		}
-		return append(derived, moved...), err
+		return append(append(derived, moved...), restores.NewRow()), err
 	}
 	if result.RestoreReport, err = persistence.Restore(ctx, config); err != nil {
 		return result, err
@@ -114,9 +116,9 @@ func (r restoration) Run(ctx context.Context, stdin io.Reader, m *display.Progre
 	return result, nil
 }
 
-// resolve is like backupfile.Resolve, and also reports which file it has chosen and whether that is incomplete.
-func resolve(given, cluster string, m *display.Progress) (string, error) {
-	name, err := backupfile.Resolve(given, cluster)
+// resolve is like in.Choose, and also reports which file it has chosen and whether that is incomplete.
+func resolve(ctx context.Context, in *backupfile.Inputs, given, cluster string, m *display.Progress) (string, error) {
+	name, err := in.Choose(ctx, given, cluster, m.Printf)
 	if err == nil && name != given {
 		m.Printf("the newest complete backup is %s", name)
 	}
@@ -141,19 +143,8 @@ func (r *restored) print(dir string, m *display.Progress) {
 	if r.Replaced != "" {
 		m.Printf("the previous data is in %s", r.Replaced)
 	}
-	if c := r.Reapplied; c != nil {
-		m.Printf("applied again: %s, %s, %s, %s", display.Quantity(c.Erasures, "erasure"), display.Quantity(c.Revocations, "revocation"),
-			display.Quantity(c.Keys, "revoked API key"), display.Quantity(c.Deactivations, "deactivation"))
-		m.Printf("people's choices applied again: %s, %s, %s", display.Quantity(c.Withdrawals, "withdrawn consent"), display.Quantity(c.Blocks, "block"),
-			display.Quantity(c.Links, "removed calendar link"))
-		if c.ProfileFields > 0 {
-			m.Printf("photos, own phones and time zones that stay removed: %d", c.ProfileFields)
-		}
-		if c.Policies > 0 {
-			m.Printf("the later privacy settings of %s stay in force", display.Quantity(c.Policies, "tenant"))
-		}
-		m.Printf("! Whatever was erased, revoked or deactivated after %s is still undone, API keys included, and so are withdrawn consent, blocks and the removal of calendar links, photos and profile fields. "+
-			"If any node ran after that time, restore again with a --reapply for its data directory too.", display.Time(c.Until))
+	if r.Reapplied != nil {
+		r.Reapplied.print(m)
 		return
 	}
 	m.Printf("! Unless this node joins a cluster that has newer data, whatever was erased, revoked or deactivated after %s is back, API keys included, and withdrawn consent, blocks, the removal of calendar links, photos and profile fields, and stricter policies are undone. "+
@@ -189,8 +180,9 @@ func (r restoration) amendments(ctx context.Context, in *backupfile.Inputs, file
 	for _, row := range derived {
 		newer.Ledger.AddRow(row)
 	}
+	newer.Now = time.Now()
 	a, done.Count = newer.Since(old)
-	done.move = newer.MovedSince(old)
+	done.move, done.Settings = newer.MovedSince(old), newer.SettingsSince(old)
 	return a, done, err
 }
 
@@ -216,7 +208,8 @@ func checkNewer(name string, parts, restored []backupfile.Part) error {
 			}
 		}
 	}
-	if taken := slices.MaxFunc(parts, byTime).Taken; !taken.After(slices.MaxFunc(restored, byTime).Taken) {
+	base := slices.MaxFunc(restored, byTime).Taken // a time in the future says nothing about the order
+	if taken := slices.MaxFunc(parts, byTime).Taken; !taken.After(base) && time.Until(base) <= backupfile.MaxAhead {
 		return fmt.Errorf("%s is as of %s, which is not later than the backup to restore", backupfile.Label(name), display.Time(taken))
 	}
 	return nil
@@ -232,7 +225,7 @@ func (r restoration) scanNewer(ctx context.Context, in *backupfile.Inputs, name 
 		}
 		return last, err
 	}
-	name, err := resolve(name, r.Cluster, m)
+	name, err := resolve(ctx, in, name, r.Cluster, m)
 	if err != nil {
 		return time.Time{}, fmt.Errorf("%w, or a node's data directory", err)
 	}

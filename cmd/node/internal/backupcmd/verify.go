@@ -19,7 +19,7 @@ func verifyAll(ctx context.Context, in *backupfile.Inputs, names []string, clust
 }
 
 func verify(ctx context.Context, in *backupfile.Inputs, name, cluster string, m *display.Progress) error {
-	name, err := resolve(name, cluster, m)
+	name, err := resolve(ctx, in, name, cluster, m)
 	if err != nil {
 		return err
 	}

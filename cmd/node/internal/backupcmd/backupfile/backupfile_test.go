@@ -135,7 +135,7 @@ func TestRetention(t *testing.T) {
 		{2, true, "2"}, {3, true, "2 3"}, {4, false, "2 3 4i"}, {5, false, "2 3 4i 5i"}, {6, false, "2 3 4i 5i 6i"},
 		{7, true, "3 5i 6i 7"}, {8, true, "7 8"}, {1, true, "1 8"}, {8, true, "8 8"},
 	} {
-		name := must(d.Name(time.Date(2030, 1, step.day, 0, 0, 0, 0, time.UTC), step.day%2 == 0))
+		name := must(d.Name(time.Date(2021, 1, step.day, 0, 0, 0, 0, time.UTC), step.day%2 == 0))
 		out := must(Create(name, nil))
 		if must(out.Write(content)); !step.complete {
 			name = out.MarkIncomplete()
@@ -150,14 +150,14 @@ func TestRetention(t *testing.T) {
 		if got := strings.Join(left, " "); got != step.want {
 			t.Errorf("after day %d: %s, want %s", step.day, got, step.want)
 		}
-		if newest := must(Resolve(dir, "ops")); Incomplete(newest) || step.day == 7 && newest != name {
+		if newest := must(new(Inputs).Choose(t.Context(), dir, "ops", t.Logf)); Incomplete(newest) || step.day == 7 && newest != name {
 			t.Errorf("after day %d the newest is %s", step.day, newest)
 		}
 	}
 	for _, name := range foreign {
 		must(os.Stat(filepath.Join(dir, name)))
 	}
-	if _, err := Resolve(dir, ""); err == nil {
+	if _, err := new(Inputs).Choose(t.Context(), dir, "", t.Logf); err == nil {
 		t.Error("it chose among several clusters")
 	}
 }
@@ -172,4 +172,13 @@ func FuzzScan(f *testing.F) {
 			t.Error("an input without a part is accepted")
 		}
 	})
+}
+
+func TestSpoolWithoutRoomPassesEverythingOn(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir()+"/none")
+	var out bytes.Buffer
+	s := NewSpool(&out)
+	if must(s.Write([]byte("part"))); out.String() != "part" || s.Discard() {
+		t.Errorf("the stream has %q, and counts as untouched: %t", &out, s.Discard())
+	}
 }

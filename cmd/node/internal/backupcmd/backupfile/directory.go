@@ -25,16 +25,20 @@ var datedName = regexp.MustCompile(`^(.+)-(\d{8}T\d{6}Z)(` + incomplete + `)?\.b
 
 // dated is a file with a name that Directory.Name could have returned, or the temporary form of such a name.
 type dated struct {
-	path, prefix, time  string
-	incomplete, partial bool
+	path, prefix, time          string
+	incomplete, partial, future bool
 }
+
+// MaxAhead is how far the time of a backup may be in the future before it counts as that of a wrong clock.
+const MaxAhead = 5 * time.Minute
 
 // listDated returns the dated files in dir, the newest first.
 func listDated(dir string) (files []dated, err error) {
 	entries, err := os.ReadDir(dir)
+	latest := time.Now().Add(MaxAhead).UTC().Format(timeLayout)
 	for _, e := range entries {
 		if m := datedName.FindStringSubmatch(e.Name()); m != nil && e.Type().IsRegular() {
-			files = append(files, dated{filepath.Join(dir, e.Name()), m[1], m[2], m[3] != "", m[4] != ""})
+			files = append(files, dated{filepath.Join(dir, e.Name()), m[1], m[2], m[3] != "", m[4] != "", m[2] > latest})
 		}
 	}
 	slices.SortStableFunc(files, func(a, b dated) int { return strings.Compare(b.time, a.time) })
@@ -92,11 +96,11 @@ func (d *Directory) Name(now time.Time, encrypted bool) (string, error) {
 	return filepath.Join(d.path, name), err
 }
 
-// Resolve returns the newest complete backup in name if that is a directory, and otherwise name itself. If cluster is
-// empty, the directory must hold the backups of one cluster only.
-func Resolve(name, cluster string) (string, error) {
+// candidates returns the complete backups in name if that is a directory, and otherwise name itself. The newest is first,
+// but those from the future are last. If cluster is empty, the directory must hold the backups of one cluster only.
+func candidates(name, cluster string) ([]dated, error) {
 	if info, err := os.Stat(name); name == Stdin || err != nil || !info.IsDir() {
-		return name, nil
+		return []dated{{path: name}}, nil
 	}
 	files, err := listDated(name)
 	files = slices.DeleteFunc(files, func(f dated) bool {
@@ -104,13 +108,14 @@ func Resolve(name, cluster string) (string, error) {
 	})
 	switch {
 	case err != nil:
-		return "", err
+		return nil, err
 	case len(files) == 0:
-		return "", fmt.Errorf("%s is a directory without a complete backup of backup --dir: name a file", name)
+		return nil, fmt.Errorf("%s is a directory without a complete backup of backup --dir: name a file", name)
 	case slices.ContainsFunc(files, func(f dated) bool { return f.prefix != files[0].prefix }):
-		return "", fmt.Errorf("%s holds backups of several clusters: name a file, or give --cluster", name)
+		return nil, fmt.Errorf("%s holds backups of several clusters: name a file, or give --cluster", name)
 	}
-	return files[0].path, nil
+	past := max(slices.IndexFunc(files, func(f dated) bool { return !f.future }), 0)
+	return slices.Concat(files[past:], files[:past]), nil
 }
 
 // Incomplete reports whether a backup's name says that it may lack data.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Prune removes old backups after a complete one has been verified and added at the path written. It keeps that one,
@@ -30,7 +31,7 @@ func (d *Directory) Prune(ctx context.Context, written string, keep int, tell fu
 		}
 		good := !f.incomplete && damage == nil
 		switch {
-		case complete < keep && good:
+		case complete < keep && good && !f.future: // a wrong date must not displace newer backups
 			complete++
 		case complete < keep && others < keep:
 			if others++; damage != nil {
@@ -50,8 +51,9 @@ func (d *Directory) Prune(ctx context.Context, written string, keep int, tell fu
 
 // content is what can be told about a backup without its secret key.
 type content struct {
-	bytes int64
-	parts []Part // nil if the backup is encrypted
+	bytes  int64
+	parts  []Part    // nil if the backup is encrypted
+	oldest time.Time // of the oldest write in it; set only by Inputs.examine
 }
 
 func inspect(ctx context.Context, path string) (c content, err error) {

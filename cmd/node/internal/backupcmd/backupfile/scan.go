@@ -37,7 +37,7 @@ func Scan(ctx context.Context, backup io.Reader, v Visitor) (parts []Part, err e
 		for err == nil {
 			var record persistence.BackupRecord
 			if record, err = r.Read(); err == nil {
-				err = errors.Join(v.visit(record), ctx.Err())
+				err = errors.Join(v.Visit(record), ctx.Err())
 			}
 		}
 		if err != io.EOF { //nolint:errorlint // only the bare value marks the verified end of a part
@@ -48,7 +48,8 @@ func Scan(ctx context.Context, backup io.Reader, v Visitor) (parts []Part, err e
 	}
 }
 
-func (v Visitor) visit(record persistence.BackupRecord) error {
+// Visit decodes one record and passes on its content.
+func (v Visitor) Visit(record persistence.BackupRecord) error {
 	if user, ok, err := record.User(); ok {
 		if err == nil && v.User != nil {
 			v.User(user)

@@ -4,26 +4,14 @@ import (
 	"cmp"
 
 	"rollcall/internal/base/order"
-	"rollcall/internal/replicated/connectorstore"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
 
-// shows reports whether an element reveals something while it exists: the user's consent, or the calendar of a link.
-func shows(k presence.Key) bool {
-	id, _ := k.CalendarID()
-	return k == presence.AgreedKey || connectorstore.IsLinkID(id)
-}
-
-// hides reports whether an element conceals something while it exists: a block, or the choice to hide the last presence.
-func hides(k presence.Key) bool {
-	return k.Kind() == presence.KindBlock || k.Kind() == presence.KindLastSeen
-}
-
 func (l *Ledger) addChoices(c persistence.Commit) {
 	r := l.choices[c.User]
 	for _, e := range c.Elements {
-		if !shows(e.Key) && !hides(e.Key) {
+		if rule := ruleOf(e.Key); rule.shows == nil && rule.hides == nil {
 			continue
 		}
 		if r == nil {
@@ -44,19 +32,22 @@ func (l *Ledger) choice(u presence.UserID, k presence.Key) (presence.Element, bo
 
 // choicesSince returns the elements that make a backup with the ledger old conceal all that l conceals.
 func (l *Ledger) choicesSince(old *Ledger, r renames, erased map[presence.UserID]presence.Element, count *Count) map[presence.UserID][]presence.Element {
-	changes := l.blocksSince(old, r, count)
+	changes := l.hidingSince(old, r, count)
 	for u, before := range old.choices {
 		if _, gone := erased[u]; gone || before == nil {
 			continue
 		}
 		for _, was := range before.Elements() {
-			if !shows(was.Key) || was.Value == nil {
+			rule := ruleOf(was.Key)
+			if rule.shows == nil || !rule.shows(was.Value) {
 				continue
 			}
-			if e := l.outcome(u, was, r); e.Value == nil && e.Stamp.Compare(was.Stamp) > 0 {
-				if changes[u] = append(changes[u], e); e.Key == presence.AgreedKey {
-					count.Withdrawals++
+			if e := l.outcome(u, was, r); !rule.shows(e.Value) && e.Stamp.Compare(was.Stamp) > 0 {
+				if rule.hidden != nil {
+					e = presence.Element{Key: was.Key, Stamp: order.Successor(was.Stamp), Expires: was.Expires, Value: rule.hidden(was.Value)}
 				}
+				changes[u] = append(changes[u], e)
+				rule.count(count)
 			}
 		}
 	}
@@ -75,7 +66,7 @@ func (l *Ledger) outcome(u presence.UserID, was presence.Element, r renames) pre
 	if !stored && !moved {
 		return was
 	}
-	if !moved || was.Key != presence.AgreedKey { // a rename ends calendar links
+	if !moved || !was.Key.Choice() { // a rename ends calendar links and subscriptions
 		return e
 	}
 	next, _ := l.choice(r.later[u], was.Key)
@@ -88,16 +79,17 @@ func (l *Ledger) outcome(u presence.UserID, was presence.Element, r renames) pre
 	return e
 }
 
-// blocksSince returns the elements of l that hide something and that old lacks. Renamed people get them under both ids,
+// hidingSince returns the elements of l that hide something and that old lacks. Renamed people get them under both ids,
 // because the restored directory has the earlier one, and their tokens the present one.
-func (l *Ledger) blocksSince(old *Ledger, r renames, count *Count) map[presence.UserID][]presence.Element {
+func (l *Ledger) hidingSince(old *Ledger, r renames, count *Count) map[presence.UserID][]presence.Element {
 	erasedAt := func(u presence.UserID) presence.Version {
 		return max(l.erasures[u].Stamp.Version, old.erasures[u].Stamp.Version)
 	}
 	added := NewLedger()
 	for u, now := range l.choices {
 		for _, e := range cmp.Or(now, &presence.Record{}).Elements() {
-			if !hides(e.Key) || e.Value == nil || e.Stamp.Version <= erasedAt(u) { // a node may have missed the erasure
+			rule := ruleOf(e.Key)
+			if rule.hides == nil || !rule.hides(e.Value) || !e.Live(l.Now) || e.Stamp.Version <= erasedAt(u) { // a node may have missed the erasure
 				continue
 			}
 			keys, isNew := r.keys(e.Key), true
@@ -105,14 +97,14 @@ func (l *Ledger) blocksSince(old *Ledger, r renames, count *Count) map[presence.
 				for _, e.Key = range keys {
 					was, _ := old.choice(owner, e.Key)
 					_, counted := added.choice(owner, e.Key)
-					lacks := was.Value == nil && e.Stamp.Compare(was.Stamp) > 0 && e.Stamp.Version > erasedAt(owner)
+					lacks := !covers(was, e) && e.Stamp.Compare(was.Stamp) > 0 && e.Stamp.Version > erasedAt(owner)
 					if isNew = isNew && lacks && !counted; lacks {
 						added.addChoices(persistence.Commit{User: owner, Elements: []presence.Element{e}})
 					}
 				}
 			}
 			if isNew {
-				count.Blocks++
+				rule.count(count)
 			}
 		}
 	}
@@ -121,4 +113,9 @@ func (l *Ledger) blocksSince(old *Ledger, r renames, count *Count) map[presence.
 		changes[u] = record.Elements()
 	}
 	return changes
+}
+
+// covers reports whether a has the value of b for at least as long.
+func covers(a, b presence.Element) bool {
+	return a.Value == b.Value && (a.Expires == 0 || b.Expires != 0 && a.Expires >= b.Expires)
 }

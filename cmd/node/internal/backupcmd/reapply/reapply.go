@@ -3,6 +3,7 @@
 package reapply
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"rollcall/internal/replicated/apikey"
 	"rollcall/internal/replicated/connectorstore"
 	"rollcall/internal/replicated/names"
+	"rollcall/internal/replicated/policy"
 	"rollcall/internal/replicated/revocation"
 	"rollcall/internal/replicated/signouts"
 	"rollcall/messages"
@@ -21,8 +23,12 @@ import (
 
 // Ledger collects from one or more backups what takes data or access away. Of several copies it keeps the newest.
 type Ledger struct {
+	Now time.Time // choices that have ended by this time are not kept
+
+	switches    map[string]*messages.Row             // of directories, by key
+	suspended   map[string]*messages.Row             // see dirstore.IsSuspendedLockOut, by key
 	erasures    map[presence.UserID]presence.Element // the markers
-	policies    map[presence.TenantID]presence.Policy
+	policies    *policy.Copies
 	revocations map[string]*messages.Revocation
 	rows        map[string]accessRow                 // API keys and people's entries, by the row's key
 	removals    map[string]*messages.Row             // rows of removed links, leavers, sign-outs, withdrawals and erasures, by key
@@ -45,7 +51,7 @@ func NewLedger() *Ledger {
 	return &Ledger{
 		erasures: map[presence.UserID]presence.Element{}, revocations: map[string]*messages.Revocation{}, rows: map[string]accessRow{},
 		removals: map[string]*messages.Row{}, links: map[string]*messages.Row{}, choices: map[presence.UserID]*presence.Record{},
-		policies: map[presence.TenantID]presence.Policy{}, profiles: map[string]*messages.Row{},
+		policies: policy.NewCopies(), switches: map[string]*messages.Row{}, suspended: map[string]*messages.Row{}, profiles: map[string]*messages.Row{},
 	}
 }
 
@@ -72,26 +78,46 @@ func (l *Ledger) AddRevocation(r *messages.Revocation) {
 	}
 }
 
-// AddRow notes an API key, a person's entry, photo or profile, a calendar link, a sign-out, a withdrawal or an erasure,
-// and ignores other rows.
+// AddRow notes what restricts in a row.
 func (l *Ledger) AddRow(row *messages.Row) {
-	erased, isErasure := replicated.ErasedUser(row)
-	if isErasure { // a node that does not store the user has only this row
-		l.addErasure(erased, presence.Element{Key: presence.ErasedKey, Stamp: presence.Stamp{Version: presence.Version(row.Version)}})
+	if add := rowKinds[row.Key[0]]; add != nil {
+		add(l, row)
 	}
-	_, isLink := connectorstore.OwnerOf(row)
-	if isErasure || connectorstore.IsRemoval(row) || dirstore.IsLeaver(row) || signouts.IsRow(row) || revocation.IsWithdrawal(row) {
-		keepNewer(l.removals, row)
-	} else if isLink {
-		keepNewer(l.links, &messages.Row{Key: row.Key, Version: row.Version, Origin: row.Origin})
-	} else if dirstore.IsPhotoOrProfile(row) {
-		keepNewer(l.profiles, &messages.Row{Key: row.Key, Version: row.Version, Origin: row.Origin, Value: row.Value})
-	}
-	l.addAccess(row)
 }
 
+func (l *Ledger) addDirectoryRow(row *messages.Row) {
+	if add := recordKinds[dirstore.KindOf(row)]; add != nil {
+		add(l, row)
+	} else if dirstore.IsSuspendedLockOut(row) {
+		keepNewer(l.suspended, row)
+	}
+}
+
+func (l *Ledger) addErasureRow(row *messages.Row) {
+	if erased, ok := replicated.ErasedUser(row); ok { // a node that does not store the user has only this row
+		l.addErasure(erased, presence.Element{Key: presence.ErasedKey, Stamp: presence.Stamp{Version: presence.Version(row.Version)}})
+		l.addRemoval(row)
+	}
+}
+
+func (l *Ledger) addLink(row *messages.Row) {
+	if connectorstore.IsRemoval(row) {
+		l.addRemoval(row)
+	} else {
+		keepNewer(l.links, &messages.Row{Key: row.Key, Version: row.Version, Origin: row.Origin})
+	}
+}
+
+func (l *Ledger) addRemoval(row *messages.Row) { keepNewer(l.removals, row) }
+
+func (l *Ledger) addProfile(row *messages.Row) {
+	keepNewer(l.profiles, &messages.Row{Key: row.Key, Version: row.Version, Origin: row.Origin, Value: row.Value})
+}
+
+func isNewer(row, old *messages.Row) bool { return old == nil || row.Replaces(old) }
+
 func keepNewer(rows map[string]*messages.Row, row *messages.Row) {
-	if old := rows[string(row.Key)]; old == nil || row.Replaces(old) {
+	if isNewer(row, rows[string(row.Key)]) {
 		rows[string(row.Key)] = row
 	}
 }
@@ -126,6 +152,13 @@ type Count struct {
 	Links         int `json:"links"`         // removed calendar links
 	ProfileFields int `json:"profileFields"` // removed photos, own phones and own time zones
 	Policies      int `json:"policies"`      // tenants whose policies conceal more
+	Offline       int `json:"offline"`       // choices and plans to appear offline
+	Returns       int `json:"returns"`       // working hours that no longer show the return
+	Subscriptions int `json:"subscriptions"` // ended webhook subscriptions
+	SignOuts      int `json:"signOuts"`      // people who have signed out from the page
+	Tokens        int `json:"tokens"`        // people whose tokens were withdrawn
+	Directories   int `json:"directories"`   // directories that stay on
+	TurnedOff     int `json:"-"`             // directories that were turned off, which the restore undoes
 }
 
 // Since returns the amendments that give a backup with the ledger old whatever takes data or access away in l.
@@ -148,6 +181,7 @@ func (l *Ledger) Since(old *Ledger) (a persistence.RestoreAmendments, count Coun
 			count.Revocations++
 		}
 	}
+	l.resumeLockOuts(old)
 	deactivated, before, renamed := l.deactivated(), old.deactivated(), l.renamesSince(old)
 	for _, key := range slices.Sorted(maps.Keys(l.rows)) {
 		row := l.rows[key]
@@ -163,31 +197,51 @@ func (l *Ledger) Since(old *Ledger) (a persistence.RestoreAmendments, count Coun
 		return before[u] || renamed.stays(u) || slices.ContainsFunc(renamed.earlier[u], func(id presence.UserID) bool { return before[id] })
 	})
 	count.Deactivations = len(deactivated)
+	a.Rows = slices.Concat(a.Rows, l.switchesSince(old, deactivated, &count), l.removalsSince(old, &count))
+	removed := l.profileRemovalsSince(old, renamed)
+	a.Rows, count.ProfileFields = append(a.Rows, removed...), len(removed)
+	a.Elements = l.choicesSince(old, renamed, a.Erasures, &count)
+	stricter := l.policies.RestrictionsSince(old.policies)
+	a.Rows, a.Policies, count.Policies = append(a.Rows, stricter.Defaults...), stricter.Policies, len(stricter.Policies)
+	return a, count
+}
+
+// removalsSince returns the rows of l.removals that are still in force, and counts those that old lacks.
+func (l *Ledger) removalsSince(old *Ledger, count *Count) (rows []*messages.Row) {
 	for key, row := range l.removals {
 		if again := l.links[key]; again != nil && again.Replaces(row) {
 			continue
 		}
-		if a.Rows = append(a.Rows, row); old.links[key] != nil && row.Replaces(old.links[key]) {
+		switch rows = append(rows, row); {
+		case old.links[key] != nil && row.Replaces(old.links[key]):
 			count.Links++
+		case !isNewer(row, old.removals[key]):
+		case signouts.IsRow(row):
+			count.SignOuts++
+		case revocation.IsWithdrawal(row):
+			count.Tokens++
 		}
 	}
-	removed := l.profileRemovalsSince(old, renamed)
-	a.Rows, count.ProfileFields = append(a.Rows, removed...), len(removed)
-	a.Elements, a.Policies = l.choicesSince(old, renamed, a.Erasures, &count), l.policiesSince(old)
-	count.Policies = len(a.Policies)
-	return a, count
+	return rows
 }
 
-// profileRemovalsSince returns the rows that remove a photo or a field of a profile that old has. It leaves out those of
-// users without an entry: a restore undoes a deletion, and must then bring back the whole person.
+// profileRemovalsSince returns the rows that remove a photo or a field of a profile that old has. It leaves out those that
+// went with the entry: a restore undoes a deletion, and must then bring back the whole person.
 func (l *Ledger) profileRemovalsSince(old *Ledger, r renames) (rows []*messages.Row) {
+	deleted := map[presence.UserID]uint64{}
+	for _, row := range l.rows {
+		if row.deleted {
+			deleted[row.person] = min(row.Version, cmp.Or(deleted[row.person], row.Version))
+		}
+	}
 	for key, was := range old.profiles {
 		u, _ := dirstore.UserOf(was)
 		if to, renamed := r.later[u]; renamed {
 			if len(was.Value) > 0 && len(l.profiles[string(dirstore.KeyFor(was, to))].GetValue()) == 0 {
 				rows = append(rows, replicated.Successor(was, nil))
 			}
-		} else if row := l.profiles[key]; row != nil && len(row.Value) == 0 && len(was.Value) > 0 && row.Replaces(was) && r.now[u].Row != nil {
+		} else if row := l.profiles[key]; row != nil && len(row.Value) == 0 && len(was.Value) > 0 && row.Replaces(was) &&
+			(r.now[u].Row != nil || was.Version < row.Version && row.Version < deleted[u]) {
 			rows = append(rows, row)
 		}
 	}

@@ -82,8 +82,8 @@ func TestOnlySettingsThatConcealAreReapplied(t *testing.T) {
 	old.AddPolicy(was)
 	now := presence.DefaultPolicy(ada.Tenant)
 	now.Version, now.Grace = 5, time.Minute
-	if newer.AddPolicy(now); len(newer.policiesSince(old)) != 0 {
-		t.Errorf("a more open policy gives %+v", newer.policiesSince(old))
+	if newer.AddPolicy(now); len(newer.SettingsSince(old)) != 0 {
+		t.Errorf("a more open policy gives %+v", newer.SettingsSince(old))
 	}
 	now.Version, now.Rules.OptIn, now.History = 9, true, 0
 	newer.AddPolicy(now)

@@ -1,0 +1,44 @@
+package backupcmd
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"rollcall/cmd/internal/display"
+)
+
+// print lists what --reapply has kept, and warns of what it cannot know.
+func (r *reapplied) print(m *display.Progress) {
+	m.Printf("applied again: %s, %s, %s, %s", display.Quantity(r.Erasures, "erasure"), display.Quantity(r.Revocations, "revocation"),
+		display.Quantity(r.Keys, "revoked API key"), display.Quantity(r.Deactivations, "deactivation"))
+	m.Printf("people's choices applied again: %s, %s, %s", display.Quantity(r.Withdrawals, "withdrawn consent"), display.Quantity(r.Blocks, "block"),
+		display.Quantity(r.Links, "removed calendar link"))
+	list := func(count int, what string) {
+		if count > 0 {
+			m.Printf("%s: %d", what, count)
+		}
+	}
+	list(r.Offline, "choices and plans to appear offline that stay in force")
+	list(r.Returns, "returns to work that stay hidden")
+	list(r.ProfileFields, "photos, own phones and time zones that stay removed")
+	list(r.Subscriptions, "webhook subscriptions that stay ended")
+	list(r.SignOuts, "people whose sign-outs from the page stay in force")
+	list(r.Tokens, "people whose tokens stay withdrawn")
+	list(r.Directories, "directories that stay on, so that their deactivations count")
+	if r.Policies > 0 {
+		m.Printf("the later privacy settings of %s stay in force", display.Quantity(r.Policies, "tenant"))
+	}
+	for _, tenant := range slices.Sorted(maps.Keys(r.Settings)) {
+		whose := "the policy of " + tenant
+		if tenant == "*" {
+			whose = "the default policy"
+		}
+		m.Printf("kept in %s: %s", whose, strings.Join(r.Settings[tenant], ", "))
+	}
+	if r.TurnedOff > 0 {
+		m.Printf("! A directory was turned off after the backup. If a node of 1.0.0 or earlier did that, the deactivations in between are lost: repeat them.")
+	}
+	m.Printf("! Whatever was erased, revoked or deactivated after %s is still undone, API keys included, and so are withdrawn consent, blocks and all other restrictions. "+
+		"If any node ran after that time, restore again with a --reapply for its data directory too. The members of groups are those of the backup.", display.Time(r.Until))
+}

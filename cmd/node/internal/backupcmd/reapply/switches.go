@@ -1,0 +1,42 @@
+package reapply
+
+import (
+	"rollcall/internal/directory/dirstore"
+	"rollcall/internal/replicated"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+func (l *Ledger) addSwitch(row *messages.Row) { keepNewer(l.switches, row) }
+
+// resumeLockOuts replaces the deletions with which turning a directory off has ended deactivations since old.
+func (l *Ledger) resumeLockOuts(old *Ledger) {
+	for key, row := range l.suspended {
+		lockOut, listedKey := dirstore.Resume(row)
+		if len(row.Value) == 0 || !isNewer(row, old.suspended[key]) || l.rows[string(listedKey)].GetVersion() > row.Version {
+			continue
+		}
+		delete(l.rows, string(listedKey))
+		delete(l.rows, string(lockOut.Key))
+		l.addAccess(lockOut)
+	}
+}
+
+// switchesSince returns the rows that have turned on the directories of deactivated people, who would otherwise get in.
+func (l *Ledger) switchesSince(old *Ledger, deactivated map[presence.UserID]bool, count *Count) (rows []*messages.Row) {
+	needed := map[presence.TenantID]bool{}
+	for u := range deactivated {
+		needed[u.Tenant] = true
+	}
+	for key, row := range l.switches {
+		switch on := dirstore.TurnsOn(row); {
+		case !isNewer(row, old.switches[key]):
+		case !on:
+			count.TurnedOff++
+		case !dirstore.TurnsOn(old.switches[key]) && needed[replicated.TenantOf(row.Key)]:
+			rows = append(rows, row)
+			count.Directories++
+		}
+	}
+	return rows
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"rollcall/cmd/node/internal/backupcmd"
+	"rollcall/gateway/gatewaytest"
+	"rollcall/internal/testkit"
+)
+
+// goBack stops the node, restores a backup over its data with --reapply, and starts it again. It also returns the messages.
+func (o operated) goBack(data, backup string) (operated, string) {
+	o.must(o.Close())
+	var said strings.Builder
+	r := backupcmd.Restore{Data: data, Replace: true, Files: []string{backup}, Reapply: []string{data}}
+	o.must(r.Run(o.t.Context(), io.Discard, &said))
+	return operate(o.t, data, nil), said.String()
+}
+
+func TestRestoredStatesOutrankThoseThatWatchersHave(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	o := operate(t, dir+"/data", nil)
+	version := regexp.MustCompile(`"version":"(\w+)"`)
+	first := o.answer("POST", "/v1/publish", o.User(t, "alice"), `{"source":"note","note":"mine"}`)
+	backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: dir + "/monday"})
+	had := map[string]string{}
+	for _, user := range []string{"alice", "carol"} { // the backup does not have Carol
+		had[user] = version.FindStringSubmatch(o.answer("POST", "/v1/publish", o.User(t, user), busyCall))[1]
+	}
+	o, _ = o.goBack(dir+"/data", dir+"/monday")
+	for user := range had {
+		watched, _ := watching(t, "--server", o.URL, "--user", "bob", "--json-lines", user)
+		if got := awaitText(t, watched.String, "Offline"); version.FindStringSubmatch(got)[1] <= had[user] {
+			t.Errorf("a watcher that has %s ignores %s", had[user], got)
+		}
+	}
+	o.has(o.readAlice(o.App(t)), version.FindString(first)) // a higher stored version would win against newer data
+}
+
+func TestGoingBackInTimeKeepsDeactivationsWhenTheDirectoryWasSwitched(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	for _, turnedOff := range []bool{true, false} {
+		dir := t.TempDir()
+		o := operate(t, dir+"/data", nil)
+		turn := func(args ...string) { tool(t, append([]string{"directory"}, append(args, "--admin", o.Admin)...)...) }
+		turn("off", "--yes")
+		backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: dir + "/off"})
+		turn("on")
+		key, id := o.newKey("provider --scope scim"), strings.TrimPrefix(gatewaytest.MRI(t, "bob"), "8:orgid:")
+		var bob struct{ ID string }
+		o.must(json.Unmarshal([]byte(o.answer("POST", "/scim/v2/Users", key, `{"userName":"b","title":"Cook","externalId":"`+id+`"}`)[4:]), &bob))
+		backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: dir + "/on"})
+		o.has(o.answer("PATCH", "/scim/v2/Users/"+bob.ID, key, `{"Operations":[{"op":"replace","path":"active","value":false}]}`), "^20")
+		o.has(o.admin("PATCH", "policy?set=federation=allowList", ""), "^200")
+		backup := dir + "/off"
+		if turnedOff {
+			turn("off", "--yes")
+			o.has(o.answer("GET", "/v1/me", o.User(t, "bob"), ""), "^200")
+			backup = dir + "/on"
+		}
+		o, said := o.goBack(dir+"/data", backup)
+		o.has(said, `(?s) 1 deactivation\n.*kept in the policy of \S+: federation\n`)
+		o.has(o.answer("GET", "/v1/me", o.User(t, "bob"), ""), "^401")
+		o.has(o.admin("GET", "directory/people?user="+id, ""), `"title":"Cook".*"active":false`)
+		o.has(o.admin("GET", "policy", ""), "allowList")
+	}
+}
+
+func TestDirectoryOfBackupsStandsForOneThatHasTheData(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	dir, old, anew := t.TempDir(), operate(t, "", nil), operate(t, "", nil)
+	publish := func(o operated, user string) {
+		o.has(o.answer("POST", "/v1/publish", o.User(t, user), busyCall), "^200")
+	}
+	after := func(o operated, year int) string {
+		backedUp(t, backupcmd.Backup{Admin: []string{o.Admin}, Output: filepath.Join(dir, fmt.Sprintf("rollcall-%d0101T000000Z.backup", year))})
+		var said strings.Builder
+		err := (&backupcmd.Backup{Verify: backupcmd.BackupVerify{Files: []string{dir}}}).Run(t.Context(), &said, io.Discard)
+		return fmt.Sprint(&said, err)
+	}
+	publish(old, "alice")
+	wentBack, _ := old.restored()
+	old.has(after(old, 2999), `backup is \S+-2999`)
+	publish(old, "bob")
+	old.has(after(old, 2001), `in the future\n.*backup is \S+-2001`)
+	old.has(after(anew, 2002), `(?s)-2002\S+ is passed over.*backup is \S+-2001`)
+	publish(anew, "alice")
+	old.has(after(anew, 2003), `-2003\S+ has less than \S+-2001`)
+	old.has(after(wentBack, 2004), `backup is \S+-2004`)
+}

@@ -1,0 +1,33 @@
+package restores
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"rollcall/internal/base/order"
+	"rollcall/internal/replicated/replicatedtest"
+	"rollcall/internal/testkit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+func TestFloorIsTheFirstStartAfterTheLastRestore(t *testing.T) {
+	x, day := replicatedtest.Lone(t), func(n int) time.Time { return time.Date(2030, 1, n, 0, 0, 0, 0, time.UTC) }
+	on := func(n int) presence.Version { return order.VersionAt(day(n)) }
+	for _, step := range []struct {
+		day      int
+		restored bool
+		want     presence.Version
+	}{{1, false, 0}, {2, true, on(2)}, {3, false, on(2)}, {400, true, on(400)}, {4, false, on(2)}, {5, true, on(5)}} {
+		if step.restored {
+			_, err := x.Disk.PutRows([]*messages.Row{NewRow()})
+			testkit.Must(t, err)
+		}
+		x.Reopen()
+		r, err := Load(x.Table, func() time.Time { return day(step.day) })
+		if testkit.Must(t, errors.Join(err, x.Flush(t.Context()))); r.Floor() != step.want {
+			t.Errorf("day %d: got %v, want %v", step.day, r.Floor(), step.want)
+		}
+	}
+}
