@@ -26,7 +26,7 @@ x-node: &node
     timeout: 15s
     start_period: 1m
   restart: unless-stopped
-  stop_grace_period: 45s # a drain may take 30 s
+  stop_grace_period: 315s # a drain that has to copy data may take 5 minutes
   mem_limit: 1g
   ulimits:
     nofile: 65536

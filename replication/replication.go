@@ -332,8 +332,9 @@ func (c *Replicator) Close() {
 
 // view presents a shard table with the member names that the protocol uses.
 type view struct {
-	table *topology.Table
-	names map[string]protocol.Member // process names of the members that may hold replicas, by member ID
+	table   *topology.Table
+	names   map[string]protocol.Member // process names of the members that may hold replicas, by member ID
+	leaving bool                       // one of them is leaving
 }
 
 func newView(t *topology.Table) *view {
@@ -341,6 +342,7 @@ func newView(t *topology.Table) *view {
 	for i := range t.Members {
 		if m := &t.Members[i]; m.Roles&topology.Presence != 0 { // includes leaving members, which still have their data
 			v.names[m.ID] = protocol.Member(m.Name())
+			v.leaving = v.leaving || m.Leaving
 		}
 	}
 	return v
@@ -437,6 +439,14 @@ func (c *Replicator) Settled() shard.Set {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.machine.Settled()
+}
+
+// HandOver returns the number of shards whose data too few of the members that stay have confirmed, and asks them for the
+// missing confirmations. A leaving node calls it until it returns 0.
+func (c *Replicator) HandOver() int {
+	unconfirmed := shard.Count // the result after Close
+	c.step(func(m *protocol.Machine, now time.Time) { unconfirmed = m.HandOver(now) })
+	return unconfirmed
 }
 
 // durability returns the number of replicas of the shards that a member owns, or 0 if it owns none. All replica sets

@@ -34,6 +34,8 @@ type ClusterFlags struct {
 	DrainTimeout time.Duration `default:"30s" help:"How long the node hands over its users and clients before it ends."`
 	DrainDelay   time.Duration `help:"How long the node keeps serving, with /readyz failing, before it drains. Set it to the time that a load balancer needs to notice, such as 5s."`
 
+	HandoverTimeout time.Duration `default:"5m" help:"How long a drain may last instead of --drain-timeout while the members that stay keep fetching the node's data."`
+
 	GossipAdvertise string `placeholder:"HOST[:PORT]" help:"Address at which other nodes reach --gossip-listen, if NAT or port publishing changes it."`
 	PeerAdvertise   string `placeholder:"HOST[:PORT]" help:"The same for --peer-listen. Default: the host of --gossip-advertise."`
 }
@@ -96,6 +98,9 @@ func (f *ClusterFlags) checkDrain() error {
 	}
 	if f.DrainDelay < 0 || f.DrainDelay > maxDrain {
 		all = append(all, fmt.Errorf("--drain-delay %s: use a time from 0s to %s", f.DrainDelay, maxDrain))
+	}
+	if f.HandoverTimeout < 0 || f.HandoverTimeout > maxDrain {
+		all = append(all, fmt.Errorf("--handover-timeout %s: use a time from 0s to %s", f.HandoverTimeout, maxDrain))
 	}
 	if f.DrainDelay > 0 && f.DrainTimeout == 0 {
 		all = append(all, errors.New("--drain-delay comes before a drain, and --drain-timeout 0s turns that off: leave one of them out"))

@@ -54,7 +54,8 @@ const localSettings = `name listen admin-listen data dev dev-key public-url orig
 	log-level log-requests fsync ack min-copies reset-data accept-user-ids feed-retention ping-after trace-ratio token-issuer token-audience
 	audience tenant tenant-claim user-claim user-permissions grant service-account scope-prefix audience-claim issuer-alias default-policy
 	store-names page-url page-scope page-parameter directory-on agent-client-id agent-downloads trusted-proxy proxy-protocol
-	ldap-user-attribute ldap-people-filter ldap-groups-filter ldap-teams ldap-ignore-referrals ldap-tenant ldap-interval drain-timeout drain-delay`
+	ldap-user-attribute ldap-people-filter ldap-groups-filter ldap-teams ldap-ignore-referrals ldap-tenant ldap-interval drain-timeout drain-delay
+	handover-timeout`
 
 func TestEverySettingDeclaresItsOutsideSystem(t *testing.T) {
 	declared := strings.Fields(localSettings + " " + clusterSettings)

@@ -264,7 +264,7 @@ func TestEveryMistakeIsReportedInOneRun(t *testing.T) {
 		"ping-after": "16s", "max-sockets": "-1", "max-sockets-per-address": "0", "max-handshakes": "-1", "min-copies": "9", "log-level": "loud",
 		"otlp-endpoint": "collector", "trace-ratio": "2", "issuer": "id.example", "tenant": "b=x", "user-claim": "b=x", "trusted-proxy": "proxy",
 		"gossip-listen": "7946", "peer-listen": "7947", "join": "n2", "cluster": "Berlin", "roles": "owner", "zone": "a/b", "secrets": "gone",
-		"expect": "-1", "drain-timeout": "2h", "drain-delay": "2h", "feed-retention": "1s",
+		"expect": "-1", "drain-timeout": "2h", "drain-delay": "2h", "handover-timeout": "2h", "feed-retention": "1s",
 	}
 	mixed := maps.Clone(wrong)
 	mixed["fsync"], mixed["no-such-setting"] = "perhaps", "x"

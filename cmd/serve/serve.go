@@ -71,7 +71,8 @@ func Start(ctx context.Context, s *Flags, log io.Writer) (*Main, error) {
 	failed, fatal := firstFailure()
 	c := node.Config{
 		Log: logs.Logger, Limits: s.limits(), Origins: s.Origin, Cluster: cluster, Drain: s.DrainTimeout, DrainDelay: s.DrainDelay,
-		Ack: ack, Min: s.MinCopies, Fatal: fatal, Notify: s.notifyHosts(), Build: Build(), LogRequests: logs.requests.Load,
+		Handover: s.HandoverTimeout,
+		Ack:      ack, Min: s.MinCopies, Fatal: fatal, Notify: s.notifyHosts(), Build: Build(), LogRequests: logs.requests.Load,
 		LDAP: s.ldap(), PingAfter: s.PingAfter, StoreNames: s.StoreNames, Conditions: new(condition.Board),
 	}
 	c.DefaultPolicy, _ = s.defaults() // Verify has checked it

@@ -3,17 +3,21 @@ package admin
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
+	"rollcall/cluster/topology"
 	"rollcall/internal/admin/health"
 	"rollcall/internal/admin/roster"
+	"rollcall/internal/base/pause"
 	"rollcall/internal/replicated"
 )
 
 const (
-	// joinCheckEvery is the interval at which a starting node looks whether it has joined its cluster.
+	// joinCheckEvery is the interval at which a starting node looks whether it has joined its cluster, and has been filled.
 	joinCheckEvery = 20 * time.Millisecond
-	// rosterEvery is the interval at which the roster is updated while the running members stay the same.
+	// After a change of the running members, the roster is updated at intervals that grow from rosterSoon to rosterEvery.
+	rosterSoon  = 200 * time.Millisecond
 	rosterEvery = 5 * time.Second
 )
 
@@ -21,34 +25,59 @@ func (v *clusterView) updateRoster() {
 	v.Roster.Update(func() []health.Member { return v.gossiped().HealthMembers() }, v.now())
 }
 
-// KeepRoster keeps the node's roster up to date until ctx is done. Once admitted returns nil, and again after every
-// change of the running members, it also learns from the other members' rosters.
+// KeepRoster keeps the node's roster up to date until ctx is done. Once admitted returns nil, it also learns from the
+// other members' rosters: after every change of the running members, and while the data of an absent one is in doubt.
 func (a *API) KeepRoster(ctx context.Context, admitted func() error, changed <-chan struct{}) {
 	v := a.view
-	for learn := true; ; {
+	var filling sync.WaitGroup
+	defer filling.Wait()
+	filling.Go(func() {
+		defer a.config.Panics.All("the roster")
+		v.awaitFilled(ctx)
+	})
+	for learn, wait := true, rosterSoon; ; wait = min(wait*3/2, rosterEvery) {
 		v.updateRoster()
-		if learn && (v.Roster.Known() || admitted() == nil) {
-			answers, missing := survey[roster.Record](ctx, a.surveyor, "roster", nil)
-			for i := range answers {
-				theirs := &answers[i].Answer
-				v.Roster.Learn(theirs)
-			}
-			v.Roster.SetKnown()
-			learn = slices.ContainsFunc(missing, func(m MissingNode) bool {
-				member, runs := a.actors.Table().Member(m.ID)
-				return runs && member.Protocol >= replicated.Protocol
-			})
+		if (learn || len(v.Roster.Record().Doubtful()) > 0) && (v.Roster.Known() || admitted() == nil) {
+			learn = !a.learnRosters(ctx)
+			a.confirmAbsent(ctx)
 		}
-		wait := rosterEvery
 		if !v.Roster.Known() {
 			wait = joinCheckEvery
 		}
 		select {
 		case <-changed:
-			learn = true
+			learn, wait = true, rosterSoon
 		case <-time.After(wait):
 		case <-ctx.Done():
 			v.updateRoster()
+			return
+		}
+	}
+}
+
+// learnRosters reports whether every running member that keeps a roster has answered.
+func (a *API) learnRosters(ctx context.Context) bool {
+	answers, missing := survey[roster.Record](ctx, a.surveyor, "roster", nil)
+	for i := range answers {
+		a.view.Roster.Learn(&answers[i].Answer)
+	}
+	a.view.Roster.SetKnown()
+	return !slices.ContainsFunc(missing, func(m MissingNode) bool {
+		member, runs := a.actors.Table().Member(m.ID)
+		return runs && member.Protocol >= replicated.Protocol
+	})
+}
+
+// awaitFilled tells the roster when this node has first caught up with the users of all members.
+func (v *clusterView) awaitFilled(ctx context.Context) {
+	for pause.For(ctx, joinCheckEvery) == nil {
+		self, joined := v.actors.Table().Member(v.ID)
+		if joined && self.Roles&topology.Presence == 0 {
+			return
+		}
+		if self.Owns() && v.Roster.Known() && v.Copies().OutOfSync == 0 {
+			v.updateRoster() // first, because a node also counts as caught up when the member that it waited for has gone
+			v.Roster.SetFilled()
 			return
 		}
 	}

@@ -47,6 +47,7 @@ func surveyTopics(l *localNode, p *purger, h *healthRoutes, diagnose func(contex
 		"top":         topic(l.localTop),
 		"health":      topic(h.localHealth),
 		"forget":      topic(h.view.localForget),
+		"handover":    topic(h.view.localHandover),
 		"roster":      topic(h.view.localRoster),
 		"diagnose":    topic(diagnose),
 		"connections": topic(l.localConnections),

@@ -28,19 +28,20 @@ const (
 	drainProgressEvery = time.Second
 )
 
-// ErrDrain is returned if a drain's deadline passes before all shards and clients have moved. Close then shuts down the
-// rest: clients reconnect by themselves, and users are loaded from the store.
+// ErrDrain is returned if a drain's deadline passes before all shards, data and clients have moved. Close then shuts down
+// the rest: clients reconnect by themselves, and users are loaded from the store.
 var ErrDrain = errors.New("gateway: the drain has run out of time")
 
 var errClosed = errors.New("gateway: the node is closed")
 
-// drain moves a node's shards and clients to other members before the node stops. A node drains at most once.
+// drain moves a node's shards, data and clients to other members before the node stops. A node drains at most once.
 type drain struct {
 	actors   *actors.System
 	self     topology.Member
 	limits   func() front.Limits
-	refuse   func() // makes the node refuse new sockets and streams
-	announce func() // tells the other members that this one is leaving; nil for a standalone node
+	refuse   func()    // makes the node refuse new sockets and streams
+	announce func()    // tells the other members that this one is leaving; nil for a standalone node
+	handover *handover // nil for a standalone node and for a pure gateway
 	now      func() time.Time
 	log      *slog.Logger
 	panics   *panics.Log
@@ -69,13 +70,16 @@ func (n *Node) newDrain(c *Config) *drain {
 	}
 	if c.Cluster != nil {
 		d.announce = func() { n.cluster.gossip.Update(func(m *topology.Member) { m.Leaving = true }) }
+		if c.roles()&topology.Presence != 0 {
+			d.handover = &handover{node: n, timeout: d.timeout, limit: c.Handover}
+		}
 	}
 	return d
 }
 
 // Drain prepares the node to stop. After Config.DrainDelay it hands its shards over to other members and tells its
-// clients, in waves, to connect to other gateways. It returns when nothing is left to move, or with ErrDrain when
-// Config.Drain has passed. Call Close afterwards to leave the cluster.
+// clients, in waves, to connect to other gateways. It returns when nothing is left to move and members that stay have
+// confirmed its data, or with ErrDrain when its time is up. Call Close afterwards to leave the cluster.
 //
 // A second call waits for the same drain. Cancelling ctx ends the wait, not the drain. If progress is not nil, it is
 // called every second and once at the end.
@@ -155,7 +159,7 @@ func (d *drain) Begin() {
 	}
 	d.users = d.actors.Cluster().Status().Users
 	d.left.Store(int64(d.actors.Interest().Endpoints))
-	ctx, cancel := context.WithTimeout(context.Background(), d.delay+d.timeout)
+	ctx, cancel := context.WithCancel(context.Background())
 	d.cancel = cancel
 	d.wg.Go(func() {
 		defer cancel()
@@ -188,12 +192,17 @@ func (d *drain) run(ctx context.Context) {
 		defer d.panics.One("the drain")
 		err = d.moveEndpoints(ctx)
 	})
-	shards := d.awaitShards(ctx)
-	err = errors.Join(<-moved, shards)
+	var data error
+	if d.handover != nil {
+		data = d.handover.complete(ctx)
+	}
+	err = errors.Join(<-moved, data)
 }
 
 // moveEndpoints redirects the clients to the other gateways, no faster than those gateways accept new sockets.
 func (d *drain) moveEndpoints(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
 	perSecond := actors.MovesPerSecond
 	if others := len(d.otherGateways()); others > 0 {
 		r := d.limits().Handshakes
@@ -244,54 +253,29 @@ func redirectTargets(members []topology.Member, self topology.Member, now time.T
 	return all
 }
 
-// awaitShards waits until this node has handed over all shards, or until no other member can take them.
-func (d *drain) awaitShards(ctx context.Context) error {
-	tick := time.NewTicker(drainPoll)
-	defer tick.Stop()
-	for {
-		left, takers := d.shardsLeft()
-		if left == 0 || !takers {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%d shards are not handed over: %w", left, ctx.Err())
-		}
-	}
-}
-
-// shardsLeft returns the number of shards that this node still serves or is transferring, and reports whether another
-// member can take them.
-func (d *drain) shardsLeft() (left int, takers bool) {
-	if d.announce == nil {
-		return 0, false
-	}
-	c := d.actors.Cluster().Status()
-	for i := range c.Table.Members {
-		m := &c.Table.Members[i]
-		takers = takers || m.ID != d.self.ID && m.Owns()
-	}
-	left = c.Served + c.Holding + c.Exporting + c.Waiting + c.Importing
-	return max(left, c.UnderWay), takers
-}
-
 func (d *drain) Status() admin.DrainStatus {
-	left, takers := d.shardsLeft()
 	s := admin.DrainStatus{
-		ShardsLeft: left, Users: d.actors.Cluster().Status().Users - d.users,
+		Users:         d.actors.Cluster().Status().Users - d.users,
 		EndpointsLeft: int(d.left.Load()), Moved: int(d.moved.Load()),
 		ElapsedMS: time.Since(d.start).Milliseconds(),
 	}
-	if left > 0 && !takers {
-		s.Note = "no other node keeps presence: this node's users stay in its store and are served again when it restarts"
+	if d.handover != nil {
+		s.ShardsLeft = d.handover.shardsLeft()
 	}
 	return s
 }
 
+// What the operator is told if no other node has confirmed the data: when the whole cluster stops, and after a failure.
+const (
+	lastNodeNote   = "no other node keeps presence: keep this node's disk, whose users are served again when it restarts"
+	keepDiskAdvice = "Keep this node's disk, which may have data that no other node has. " +
+		`Start the node again, and drain it once "rollcall health" says well`
+)
+
 func (d *drain) endDrain(err error) {
 	d.end = d.Status()
 	d.end.Done = err == nil
+	needed := d.handover != nil && !d.handover.confirmed
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) {
 			err = ErrDrain
@@ -300,7 +284,13 @@ func (d *drain) endDrain(err error) {
 		}
 		d.err = fmt.Errorf("%w: %d shards and %d endpoints are left after %s", err,
 			d.end.ShardsLeft, d.end.EndpointsLeft, time.Since(d.start).Round(time.Millisecond))
+		if needed {
+			d.err = fmt.Errorf("%w. %s. %s", d.err, cmp.Or(d.handover.obstacle, "No member has confirmed the data"), keepDiskAdvice)
+		}
 		d.end.Error = d.err.Error()
+	} else if needed {
+		d.end.Note = lastNodeNote
+		d.log.Warn(lastNodeNote)
 	}
 	d.log.Info("drain is over", "done", d.end.Done, "moved", d.end.Moved, "users", d.end.Users,
 		"endpointsLeft", d.end.EndpointsLeft, "shardsLeft", d.end.ShardsLeft, "ms", d.end.ElapsedMS)

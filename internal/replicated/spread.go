@@ -35,7 +35,11 @@ func (e unconfirmed) Unwrap() error { return e.cause }
 // InForce reports whether a write that has returned err has taken effect on this node.
 func InForce(err error) bool { return err == nil || errors.As(err, new(unconfirmed)) }
 
-func storesData(m topology.Member) bool { return m.Roles&topology.Presence != 0 }
+// storesData reports whether a member's disk counts for a write. That of a leaving member counts only if no other stays,
+// because its drain may have handed the table over already.
+func storesData(t *topology.Table, m topology.Member) bool {
+	return m.Owns() || m.Roles&topology.Presence != 0 && t.Copies() == 0
+}
 
 // delivery follows one write to the members, this node included.
 type delivery struct {
@@ -106,12 +110,13 @@ type progress struct {
 // advance sends the write to the members that have not got it, and counts the answers.
 func (d *delivery) advance(ctx context.Context) (p progress) {
 	t := d.section.table
-	members, needed, quick := d.members()
+	table := t.cfg.Node.Table()
+	members, needed, quick := d.members(table)
 	p.needed = needed
 	for _, m := range members {
 		r := d.asked[m.ID]
 		// A slow disk is waited for only if the write needs it.
-		if stores := storesData(m) && (!m.SlowDisk || quick < needed); r == nil || stores && !r.stores {
+		if stores := storesData(table, m) && (!m.SlowDisk || quick < needed); r == nil || stores && !r.stores {
 			r = &receipt{stores: stores}
 			d.asked[m.ID] = r
 			d.send(ctx, m, r)
@@ -120,7 +125,7 @@ func (d *delivery) advance(ctx context.Context) (p progress) {
 			p.awaited++
 		}
 		switch {
-		case !r.stores:
+		case !r.stores || !storesData(table, m):
 		case !r.answered:
 			p.storing++
 		case r.err == nil:
@@ -134,16 +139,16 @@ func (d *delivery) advance(ctx context.Context) (p progress) {
 
 // members returns the members that keep the section, how many of them must store a write, and how many could do so
 // quickly. The rule is that for users, unless earlier releases cannot keep the section.
-func (d *delivery) members() (keepers []topology.Member, needed, quick int) {
+func (d *delivery) members(table *topology.Table) (keepers []topology.Member, needed, quick int) {
 	cfg := &d.section.table.cfg
 	stores, unable := 0, 0
-	for _, m := range cfg.Node.Table().Members {
+	for _, m := range table.Members {
 		keeps := m.ID == cfg.Self || m.Protocol >= d.section.kind.Protocol
 		if keeps {
 			keepers = append(keepers, m)
 		}
 		switch r := d.asked[m.ID]; {
-		case !storesData(m):
+		case !storesData(table, m):
 		case !keeps:
 			unable++
 		default:

@@ -133,7 +133,8 @@ func (s *Section) commit(ctx context.Context, plan func(*Tx) error) ([]*messages
 
 // admit returns an error if a write cannot be stored often enough, as far as that is known beforehand.
 func (t *Table) admit(tx *Tx) error {
-	stores := slices.DeleteFunc(slices.Clone(t.cfg.Node.Table().Members), func(m topology.Member) bool { return !storesData(m) })
+	table := t.cfg.Node.Table()
+	stores := slices.DeleteFunc(slices.Clone(table.Members), func(m topology.Member) bool { return !storesData(table, m) })
 	switch {
 	case len(tx.batch.planned) == 0 && tx.batch.section.kind.Large == nil:
 		return nil

@@ -52,11 +52,14 @@
 // within five seconds of a new view or ten seconds of a Pull, and a member neither confirms nor compares
 // a shard that it is dropping.
 //
+// A leaving member asks for the same confirmations with HandOver, but needs only two for each shard and
+// deletes nothing.
+//
 // # Limits
 //
 // The numbers of pending commits, read repairs and writes are limited. A commit ends within two seconds,
 // or four if replicas are busy storing other commits; a read repair ends within half a second. A member
 // runs one round at a time with each peer, and at most four pulls. Failures are retried at intervals that
 // double up to five seconds (thirty for a drop). An idle member sends each peer one Roots and one Differs
-// a minute. Its state is bitmaps: 4 KB per peer, and 32 KB more for a peer that has had extra replicas.
+// a minute. Its state is bitmaps: 5 KB per peer, and 32 KB more for a peer that has had extra replicas.
 package protocol

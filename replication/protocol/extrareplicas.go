@@ -102,11 +102,7 @@ func (s *extraReplicas) startRound() {
 		}
 		roots[shard] = root
 		for _, p := range set {
-			if questions[p] == nil {
-				questions[p] = &ExtraReplicas{Table: s.view.table}
-			}
-			q := questions[p]
-			q.Shards, q.Roots = append(q.Shards, shard), append(q.Roots, root)
+			s.addQuestion(questions, p, shard, root)
 		}
 	}
 	if len(roots) == 0 {
@@ -114,10 +110,23 @@ func (s *extraReplicas) startRound() {
 	}
 	s.round, s.roundEnds = s.id(), s.elapsed+extraRoundTime
 	s.roots, s.confirmed = roots, map[uint16][]*peer{}
-	for _, p := range s.view.peers {
+	s.ask(questions, s.round)
+}
+
+// addQuestion adds a shard to the request for confirmations that p will get.
+func (e *env) addQuestion(questions map[*peer]*ExtraReplicas, p *peer, shard uint16, root uint64) {
+	if questions[p] == nil {
+		questions[p] = &ExtraReplicas{Table: e.view.table}
+	}
+	q := questions[p]
+	q.Shards, q.Roots = append(q.Shards, shard), append(q.Roots, root)
+}
+
+func (e *env) ask(questions map[*peer]*ExtraReplicas, round uint64) {
+	for _, p := range e.view.peers {
 		if q := questions[p]; q != nil {
-			q.Round = s.round
-			s.send(p.name, *q)
+			q.Round = round
+			e.send(p.name, *q)
 		}
 	}
 }
@@ -129,6 +138,7 @@ func (m *Machine) onExtraReplicas(from Member, q *ExtraReplicas) {
 	if p == nil || q.Table != m.view.table || len(q.Shards) != len(q.Roots) || len(q.Shards) > shard.Count {
 		return
 	}
+	p.awaited = shard.SetOf(q.Shards)
 	answer := CaughtUp{Round: q.Round, Table: q.Table}
 	for i, s := range q.Shards {
 		if s >= shard.Count || !m.view.mine.Has(s) || !m.view.outside(p, s) || m.extra.dropping.Has(s) {

@@ -57,6 +57,7 @@ type Machine struct {
 	readRepairs readRepairs
 	pulls       pulls
 	extra       extraReplicas
+	handover    handover
 }
 
 // env is the state that the parts of a Machine share: the clock, the view and the outputs.
@@ -90,6 +91,7 @@ func New(c Config, now time.Time) *Machine {
 	m.commits = commits{env: &m.env, repair: m, extra: &m.extra, byID: map[uint64]*commit{}, byDelta: map[uint64]*commit{}}
 	m.readRepairs = readRepairs{env: &m.env, byFetch: map[uint64]*fetch{}}
 	m.extra = extraReplicas{env: &m.env, nextRound: never, backoff: extraRoundWait}
+	m.handover = handover{env: &m.env}
 	return m
 }
 
@@ -206,6 +208,9 @@ func (m *Machine) Wrote(now time.Time, id uint64, ok bool) {
 	delete(m.merges, id)
 	if ok && !m.holds(a.shard) { // this member is not, or no longer, a replica of the shard
 		m.extra.found()
+		if a.kind == mergeDelta || a.kind == mergePage {
+			m.handover.withdraw(a.shard)
+		}
 	}
 	switch a.kind {
 	case mergeDelta:
@@ -249,6 +254,7 @@ func (m *Machine) Receive(now time.Time, from Member, msg Message) {
 		m.onExtraReplicas(from, &msg)
 	case CaughtUp:
 		m.extra.onCaughtUp(from, &msg)
+		m.handover.onCaughtUp(from, &msg)
 	case MaybeStale:
 		m.onMaybeStale(from, &msg)
 	}
@@ -339,6 +345,7 @@ func (m *Machine) SetView(now time.Time, v View) {
 	m.wakeOutdated = true
 	m.pulls.cancel()
 	m.extra.cancel()
+	m.handover.carryOver(old)
 	if m.cfg.bugs.dropEarly {
 		m.extra.nextRound = m.elapsed
 	}

@@ -32,6 +32,9 @@ type peer struct {
 	pulling      shard.Set // shards that differ and are being pulled or queued for it
 	differedOnce shard.Set // shards that were caught up but differed at the last comparison, perhaps by a commit in flight
 
+	confirmed shard.Set // shards that this member no longer holds, and whose data the peer has; see handover
+	awaited   shard.Set // shards that the peer has last asked this member to confirm; they are pulled first
+
 	round        uint64 // ID of the running round; 0 if there is none
 	asked        Roots
 	changedSince shard.Set     // shards marked stale during the running round; its answer does not apply to them
@@ -164,6 +167,8 @@ func (m *Machine) onRoots(from Member, r *Roots) {
 		case root != 0 && root != r.Roots[i]:
 			d.Shards = append(d.Shards, s)
 			d.Roots = append(d.Roots, root)
+		case p != nil:
+			m.handover.confirm(p, s)
 		}
 	}
 	m.send(from, d)

@@ -98,9 +98,11 @@ func (m *Machine) nextPull(p *peer) *pull {
 	if p.suspected {
 		return nil
 	}
-	for s := range p.pulling.All() {
-		if m.pulls.of(s) == nil {
-			return &pull{peer: p, shard: s}
+	for _, shards := range []*shard.Set{&p.awaited, &p.pulling} {
+		for s := range shards.All() {
+			if p.pulling.Has(s) && m.pulls.of(s) == nil {
+				return &pull{peer: p, shard: s}
+			}
 		}
 	}
 	return nil

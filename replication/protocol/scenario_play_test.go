@@ -16,7 +16,7 @@ func (s *scenario) command(t *testing.T, d *datadriven.TestData) {
 	for _, a := range d.CmdArgs {
 		words = append(words, a.String())
 	}
-	need := map[string]int{"set": 1, "commit": 2, "read": 2, "wait": 1, "kill": 1, "wipe": 1, "suspect": 2, "trust": 2, "cut": 2, "join": 2, "full": 1, "free": 1}
+	need := map[string]int{"set": 1, "commit": 2, "read": 2, "wait": 1, "kill": 1, "wipe": 1, "suspect": 2, "trust": 2, "cut": 2, "join": 2, "full": 1, "free": 1, "handover": 1}
 	if len(words) < need[d.Cmd] {
 		d.Fatalf(t, "%s wants %d words", d.Cmd, need[d.Cmd])
 	}
@@ -53,6 +53,11 @@ func (s *scenario) command(t *testing.T, d *datadriven.TestData) {
 		n := s.node(words[0])
 		n.full = false
 		n.m.MarkOutOfSync(s.now, 0)
+	case "handover":
+		m := s.node(words[0]).m
+		m.HandOver(s.now)
+		s.run()
+		s.say("%s: %d unconfirmed", words[0], m.HandOver(s.now))
 	case "status":
 		s.status()
 	default:

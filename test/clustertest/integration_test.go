@@ -60,8 +60,9 @@ func TestClusterOrder(t *testing.T) {
 	progress("order: %d of %d seeds have run, %d failed %v: %s", total.seeds, len(seeds), len(total.failed), total.failed, total)
 }
 
-// shortOrderSeeds are those of the integration tier. They have a cut, a paused join, a pause, a blackout, a kill and a gateway
-// with a full disk. None has skewed clocks, whose program takes minutes to build.
+// shortOrderSeeds are those of the integration tier. They have a cut, a paused join, a pause, a blackout, a kill, a gateway
+// with a full disk, two drains at once and the replacement of all nodes. None has skewed clocks, whose program takes minutes
+// to build.
 var shortOrderSeeds = []uint64{25, 31, 38}
 
 func wantedOrderSeeds() (seeds []uint64) {

@@ -178,7 +178,7 @@ func (o *orderRound) castBurst() error {
 	}
 	kinds := slices.DeleteFunc(slices.Clone(valueKinds), func(k *valueKind) bool { return !k.bursts })
 	count := burstWriters
-	if k := o.fault.kind; k == killFault || k == drainFault || k == joinFault {
+	if k := o.fault.kind; k == killFault || k == drainFault || k == joinFault || slices.Contains(memberFaults, k) {
 		count = smallBurst
 	}
 	for i := range count {
@@ -307,6 +307,8 @@ func (o *orderRound) strike() error {
 		return o.blackOut()
 	case fullDiskFault:
 		return o.fillDisk()
+	case joinsFault, drainsFault, replaceFault:
+		return o.changeMembers()
 	}
 	if err := errors.Join(start(), o.awaitHandover()); err != nil {
 		return err

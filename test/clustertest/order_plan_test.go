@@ -22,6 +22,10 @@ const (
 	cutFault        orderFaultKind = "cut"              // it and the other nodes lose each other's packets; clients reach all
 	fullDiskFault   orderFaultKind = "full disk"        // its disk is full until the writers have ended
 	blackoutFault   orderFaultKind = "blackout"         // all five are killed; it and one other run alone for a backup
+
+	joinsFault   orderFaultKind = "two joins beside"        // two new nodes start together
+	drainsFault  orderFaultKind = "two drains with"         // it and another node are drained together, and lose their disks
+	replaceFault orderFaultKind = "replacement of all with" // three new nodes join, and all others are drained and lose their disks
 )
 
 type orderFault struct {
@@ -78,7 +82,7 @@ func newOrderPlan(seed uint64) *orderPlan {
 	switch {
 	case p.faults[0].long():
 		count, place = 2, 0
-	case p.has(blackoutFault): // it comes last, when there are users to lose
+	case p.has(blackoutFault): // it comes late, when there are users to lose
 		count, place = 2, 1
 	}
 	for len(p.faults) < count {
@@ -95,7 +99,23 @@ func newOrderPlan(seed uint64) *orderPlan {
 	if seed%skewEvery == 0 {
 		p.skew(random)
 	}
+	p.addMemberFault(random)
 	return p
+}
+
+// addMemberFault ends two of five plans with a change of several members. It leaves out those with a small disk.
+func (p *orderPlan) addMemberFault(random *rand.Rand) {
+	if p.seed%5 > 1 || p.has(fullDiskFault) {
+		return
+	}
+	f := orderFault{kind: memberFaults[p.seed/5%uint64(len(memberFaults))], node: fmt.Sprint("n", 1+random.IntN(orderNodes))}
+	if p.size == blackoutNodes { // five nodes get no sixth
+		f.kind = drainsFault
+	}
+	if random.IntN(2) == 0 {
+		f.length = between(random, 50*time.Millisecond, 600*time.Millisecond)
+	}
+	p.faults = append(p.faults, f)
 }
 
 // The regular faults take turns, so that a few consecutive seeds have all of them.

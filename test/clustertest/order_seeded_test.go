@@ -182,7 +182,7 @@ func TestHundredSeedsHaveEveryFault(t *testing.T) {
 		}
 	}
 	wanted := []string{"1m0s", "pause shorter than a second: true", "pause with skew: true", "cut with skew: true", "cut with skew: false"}
-	for _, kind := range faultDeck {
+	for _, kind := range slices.Concat(faultDeck, memberFaults) {
 		wanted = append(wanted, string(kind))
 	}
 	for _, want := range wanted {
@@ -199,7 +199,7 @@ func TestConsecutiveSeedsHaveTheRegularFaults(t *testing.T) {
 		for seed := first; seed < first+2*turnCount; seed++ {
 			p := newOrderPlan(seed)
 			for _, f := range p.faults {
-				if seed < first+turnCount && (f.length >= regularLength || !slices.Contains(faultDeck, f.kind)) {
+				if seed < first+turnCount && (f.length >= regularLength || !slices.Contains(slices.Concat(faultDeck, memberFaults), f.kind)) {
 					seen[f.kind] = true
 				}
 				if f.kind == fullDiskFault && f.node == p.gateway {

@@ -21,7 +21,7 @@ var settings = map[Scope][]string{
 		"gossip-listen", "peer-listen", "gossip-advertise", "peer-advertise", "join", "roles", "zone", "secrets",
 	},
 	Shared: {
-		"cluster", "expect", "drain-timeout", "drain-delay", "fsync", "ack", "min-copies", "feed-retention",
+		"cluster", "expect", "drain-timeout", "drain-delay", "handover-timeout", "fsync", "ack", "min-copies", "feed-retention",
 		"origin", "notify-host", "max-sockets-per-address", "ping-after", "trusted-proxy", "proxy-protocol",
 		"acme", "acme-email", "acme-directory",
 		"log", "log-level", "log-requests", "otlp-endpoint", "trace-ratio",

@@ -37,6 +37,7 @@ caConfigMap: ""
 drain:
   delaySeconds: 5 # a terminating pod keeps serving this long, until Services and load balancers stop routing to it
   timeoutSeconds: 30
+  handoverSeconds: 90 # the timeout while other pods keep fetching its data, as when several pods are removed at once
 
 storage:
   size: 10Gi

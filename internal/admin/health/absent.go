@@ -2,16 +2,21 @@ package health
 
 import "slices"
 
+// HandoverProtocol is the first version of the protocol between nodes whose drains wait for confirmed copies. Earlier
+// releases count a member as replaced without them.
+const HandoverProtocol = 10
+
 // absentees merges the rosters of the nodes that answered, and returns the absent members by id.
 //
 // A node that was down may not know that a member has been replaced or forgotten. So if gossip no longer lists a
 // member, one node can overrule the others: the member is left out if a node that already kept a roster when the member
-// disappeared does not report it as absent.
+// disappeared does not report it as absent. A node before HandoverProtocol does not overrule a later one.
 func absentees(listed []Node) map[string]Member {
 	answered := where(listed, hasFigures)
-	absent := map[string]Member{}
+	absent, strict := map[string]Member{}, map[string]bool{}
 	for _, n := range answered {
 		for _, m := range n.Figures.Absent {
+			strict[m.ID] = strict[m.ID] || n.Protocol >= HandoverProtocol
 			if known, ok := absent[m.ID]; !ok || m.Since.Before(known.Since) {
 				absent[m.ID] = m
 			}
@@ -22,11 +27,21 @@ func absentees(listed []Node) map[string]Member {
 			continue
 		}
 		for _, n := range answered {
-			witness := n.Figures.RemembersSince.Before(m.Since)
+			witness := n.Figures.RemembersSince.Before(m.Since) && (n.Protocol >= HandoverProtocol || !strict[id])
 			if witness && !slices.ContainsFunc(n.Figures.Absent, func(a Member) bool { return a.ID == id }) {
 				delete(absent, id)
 			}
 		}
 	}
 	return absent
+}
+
+// CaughtUp reports whether all running members that store users have the same shard table, and have each other's users
+// and rows on their disks.
+func (r *Report) CaughtUp() bool {
+	own := r.Node(r.Self).Figures
+	return !slices.ContainsFunc(r.Nodes, func(n Node) bool {
+		f := n.Figures
+		return n.Live() && n.Stores && (f == nil || f.Table != own.Table || f.Unsettled > 0 || f.Disk.Full || f.Rows.Behind != "" || f.Rows.Unsaved)
+	})
 }

@@ -25,10 +25,14 @@ type Record struct {
 // Entry is a member in a record.
 type Entry struct {
 	health.Member
-	// Replaced means that the member is gone, and that other nodes have all of its data. Its disk may still have it too.
+	// Replaced means that the cluster can do without the member: it is gone, other nodes have taken its place, and they
+	// have confirmed all of its data. Its disk may still have the data too.
 	Replaced bool `json:"replaced,omitempty"`
-	// Outlived means that another member that stores users was running when this one went. Otherwise it may have been
-	// the last, and have acknowledged changes alone.
+	// Succeeded means that a new member has taken its place, or that it has left and enough others stay.
+	Succeeded bool   `json:"succeeded,omitempty"`
+	Copies    Copies `json:"copies,omitempty"`
+	// Outlived means that another member had caught up with the cluster's users and was running when this one went.
+	// Otherwise it may have been the only one with some changes.
 	Outlived bool `json:"outlived,omitempty"`
 }
 
@@ -54,51 +58,58 @@ func (r *Record) isForgotten(m health.Member) bool {
 	})
 }
 
-// update records the members that gossip lists now, including this node.
-func (r *Record) update(listed []health.Member, now time.Time) {
+// update records the members that gossip lists now, including this node. See SetFilled for filled.
+func (r *Record) update(listed []health.Member, filled bool, now time.Time) {
 	if r.Began.IsZero() {
 		r.Began = now
 	}
 	isListed := make(map[string]bool, len(listed))
 	var newcomers []health.Member
-	staying, before := 0, slices.Clone(r.Entries)
+	before := slices.Clone(r.Entries)
 	for _, m := range listed {
 		if isListed[m.ID] = true; m.Live() {
 			r.Forgotten = slices.DeleteFunc(r.Forgotten, func(f Forgotten) bool { return f.ID == m.ID })
 		}
-		if m.Live() && m.Stores && !m.Leaving {
-			staying++
-		}
 		switch i := r.index(m.ID); {
 		case i >= 0 && m.Live():
-			r.Entries[i] = Entry{Member: m}
+			r.Entries[i].set(m)
 		case i >= 0:
 			e := &r.Entries[i]
-			e.Outlived = e.Outlived || e.Live() && outlived(m, before, listed)
+			e.Outlived = e.Outlived || e.Live() && filled && outlived(m, before, listed)
 			if next := slices.IndexFunc(before, func(o Entry) bool { return o.ID != m.ID && succeeds(o.Member, m) }); e.Live() && next >= 0 {
 				newcomers = append(newcomers, before[next].Member)
 			}
-			e.Member = m
+			e.set(m)
 		case m.Live():
 			newcomers = append(newcomers, m)
 			fallthrough
 		default:
-			r.Entries = append(r.Entries, Entry{Member: m})
+			var e Entry
+			e.set(m)
+			r.Entries = append(r.Entries, e)
 		}
 	}
 	for i := range r.Entries {
 		e := &r.Entries[i]
 		if e.Live() && !isListed[e.ID] { // this node has restarted and has not met the member since
-			e.State, e.Since = health.Dead, now
-		}
-		if e.State == health.Left && (!e.Stores || staying >= fullCopies) { // it has handed its users over
-			e.Replaced = true
+			e.State, e.Since, e.Copies = health.Dead, now, max(e.Copies, Unconfirmed)
 		}
 	}
 	r.trim()
 	for _, m := range newcomers {
-		r.replaceWith(m)
+		r.succeedBy(m)
 	}
+}
+
+// set records the member's present state. What was known about its end is void once it has run again.
+func (e *Entry) set(m health.Member) {
+	if m.Started.After(e.Started) || m.Live() && (!e.Live() || !m.Started.Equal(e.Started)) {
+		*e = Entry{}
+	}
+	if e.Live() && !m.Live() {
+		e.Copies = max(e.Copies, Unconfirmed)
+	}
+	e.Member = m
 }
 
 // succeeds reports whether m has the address of old, like a node that was restarted with an empty disk. That can be
@@ -133,25 +144,18 @@ func (r *Record) trim() {
 	r.Forgotten = r.Forgotten[max(len(r.Forgotten)-maxGone, 0):]
 }
 
-// replaceWith marks one absent member as replaced by the new member m. It must have ended before m started, and m must
-// have all its roles. One with the same name as m is preferred. A member that stores users is replaced only if it
-// was outlived and no other such member is absent, because otherwise it may have changes that no running node has.
-func (r *Record) replaceWith(m health.Member) {
-	stores := 0
-	for _, e := range r.Entries {
-		if e.Absent() && e.Stores {
-			stores++
-		}
-	}
+// succeedBy gives the place of one absent member to the new member m. It must have ended before m started, and m must
+// have all its roles. One with the same name as m is preferred.
+func (r *Record) succeedBy(m health.Member) {
 	fits := func(e Entry) bool {
-		return e.Absent() && (m.Started.After(e.Since) || succeeds(m, e.Member)) && (!e.Stores || m.Stores && e.Outlived && stores == 1) && (m.Gateway || !e.Gateway)
+		return e.Absent() && !e.Succeeded && (m.Started.After(e.Since) || succeeds(m, e.Member)) && (m.Stores || !e.Stores) && (m.Gateway || !e.Gateway)
 	}
 	i := slices.IndexFunc(r.Entries, func(e Entry) bool { return fits(e) && e.Name == m.Name })
 	if i < 0 {
 		i = slices.IndexFunc(r.Entries, fits)
 	}
 	if i >= 0 {
-		r.Entries[i].Replaced = true
+		r.Entries[i].Succeeded = true
 	}
 }
 
@@ -176,6 +180,7 @@ func (r *Record) learn(other *Record) {
 				own.State, own.Since = e.State, e.Since
 			}
 			own.Replaced, own.Outlived, own.Protocol = own.Replaced || e.Replaced, own.Outlived || e.Outlived, max(own.Protocol, e.Protocol)
+			own.Succeeded, own.Copies = own.Succeeded || e.Succeeded || e.Replaced, max(own.Copies, e.Copies)
 		}
 	}
 	r.trim()

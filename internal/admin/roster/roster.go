@@ -28,6 +28,7 @@ type Roster struct {
 
 	current atomic.Pointer[Record]
 	known   atomic.Bool
+	filled  atomic.Bool
 
 	mu      sync.Mutex // serializes changes
 	written []byte     // the content of the file
@@ -92,10 +93,14 @@ func (r *Roster) Known() bool { return r.known.Load() }
 // SetKnown records that the node has joined its cluster, and has asked the other members for their records.
 func (r *Roster) SetKnown() { r.known.Store(true) }
 
+// SetFilled records that this node stores users and has caught up with the other members. Before that, it cannot tell
+// whether a member that goes was the only one with some data.
+func (r *Roster) SetFilled() { r.filled.Store(true) }
+
 // Update records the members that gossip lists, including this node. It calls listed itself, so that an older list never
 // follows a newer one.
 func (r *Roster) Update(listed func() []health.Member, now time.Time) {
-	r.change(func(record *Record) { record.update(listed(), now.UTC()) })
+	r.change(func(record *Record) { record.update(listed(), r.filled.Load(), now.UTC()) })
 }
 
 // Learn adds what another node knows about members that have gone.
@@ -113,6 +118,7 @@ func (r *Roster) change(apply func(*Record)) {
 	old := r.Record()
 	next := &Record{Began: old.Began, Entries: slices.Clone(old.Entries), Forgotten: slices.Clone(old.Forgotten)}
 	apply(next)
+	next.judge()
 	r.current.Store(next)
 	err := r.save(next)
 	if err != nil && !r.failing {

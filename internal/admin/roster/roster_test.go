@@ -19,37 +19,40 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // gossip makes the lists that a cluster's gossip would give to its nodes.
 type gossip struct {
-	now  time.Time
-	last map[string]health.Member
+	now      time.Time
+	last     map[string]health.Member
+	protocol uint32
 }
 
 func newGossip() *gossip {
-	return &gossip{time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC), map[string]health.Member{}}
+	return &gossip{time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC), map[string]health.Member{}, 8}
 }
 
-// tell gives r each list an hour after the one before. "-" marks a dead member and "~" one that has left, and g is a pure
-// gateway. A member that runs again has a new process.
+// tell gives r each list, and lets the running nodes catch up with each other in between.
 func (g *gossip) tell(r *Roster, lists ...string) *Roster {
-	for _, list := range lists {
-		g.now = g.now.Add(time.Hour)
-		var listed []health.Member
-		for word := range strings.FieldsSeq(list) {
-			name, state := strings.TrimLeft(word, "-~"), map[byte]string{'-': health.Dead, '~': health.Left}[word[0]]
-			m, known := g.last[name]
-			if state == "" {
-				state = health.Alive
-			}
-			if !known || state == health.Alive && !m.Live() {
-				m = health.Member{ID: "id-" + name, Name: name, Started: g.now, Stores: name != "g", Gateway: true, Protocol: 8}
-			}
-			if m.State != state {
-				m.State, m.Since = state, g.now
-			}
-			g.last[name], listed = m, append(listed, m)
+	return g.play(r, "filled, "+strings.Join(lists, ", settled, ")+", settled")
+}
+
+// list gives r a list an hour after the one before. "-" marks a dead member and "~" one that has left, and g is a pure
+// gateway. A member that runs again has a new process.
+func (g *gossip) list(r *Roster, list string) {
+	g.now = g.now.Add(time.Hour)
+	var listed []health.Member
+	for word := range strings.FieldsSeq(list) {
+		name, state := strings.TrimLeft(word, "-~"), map[byte]string{'-': health.Dead, '~': health.Left}[word[0]]
+		m, known := g.last[name]
+		if state == "" {
+			state = health.Alive
 		}
-		r.Update(func() []health.Member { return listed }, g.now)
+		if !known || state == health.Alive && !m.Live() {
+			m = health.Member{ID: "id-" + name, Name: name, Started: g.now, Stores: name != "g", Gateway: true, Protocol: g.protocol}
+		}
+		if m.State != state {
+			m.State, m.Since = state, g.now
+		}
+		g.last[name], listed = m, append(listed, m)
 	}
-	return r
+	r.Update(func() []health.Member { return listed }, g.now)
 }
 
 // expectGone checks the names of the members that do not run. A replaced one is in brackets.

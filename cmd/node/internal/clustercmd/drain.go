@@ -24,7 +24,7 @@ type Drain struct {
 	JSON            bool `name:"json" help:"Print the result as JSON, one value per line."`
 }
 
-// Run drains the node, prints its progress, and waits until it has ended. It fails if the drain times out with shards or clients left.
+// Run drains the node, prints its progress, and waits until it has ended. It fails if shards, data or clients are left.
 func (d *Drain) Run(ctx context.Context, out io.Writer) error {
 	if err := d.Check(ctx, &d.Client); err != nil {
 		return err

@@ -11,6 +11,7 @@
   "secrets" "/etc/rollcall/secrets"
   "join" (printf "dns:%s-nodes:7946" (include "rollcall.name" .))
   "drain-delay" (printf "%ds" (int .Values.drain.delaySeconds))
+  "handover-timeout" (printf "%ds" (int .Values.drain.handoverSeconds))
   "drain-timeout" (printf "%ds" (int .Values.drain.timeoutSeconds))
 }}
 {{- $reserved := concat (keys $own) (list "data" "name" "expect-file" "gossip-listen" "peer-listen" "tls-cert" "tls-key" "admin-tls-cert" "admin-tls-key" "page-client-secret-file") }}

@@ -1,0 +1,93 @@
+package roster
+
+import (
+	"slices"
+
+	"rollcall/internal/admin/health"
+)
+
+// Copies says what is known about other nodes' copies of a member's data. When two records differ about the same
+// process, the higher value is right. It is 0 for a member that runs, and in the records of releases up to 1.0.0.
+type Copies uint8
+
+// The values are stored, and must not change.
+const (
+	Unconfirmed Copies = 1 // the member is gone, and its disk may have data that no other has
+	Single      Copies = 2 // the only member that stayed has confirmed the data
+	Confirmed   Copies = 3 // at least two members that stayed have confirmed the data
+)
+
+// judge decides which of the members that are gone are replaced.
+func (r *Record) judge() {
+	staying := r.staying()
+	for i := range r.Entries {
+		e := &r.Entries[i]
+		if e.Live() {
+			continue
+		}
+		e.Succeeded = e.Succeeded || e.State == health.Left && (!e.Stores || staying >= fullCopies)
+		e.Outlived = e.Outlived || e.Copies >= Single
+		if !e.Stores {
+			e.Replaced = e.Replaced || e.Succeeded
+		} else if e.Copies != 0 { // otherwise an earlier release has decided
+			e.Replaced = e.Succeeded && e.Copies == Confirmed
+		}
+	}
+}
+
+// staying returns the number of running members that store users and are not leaving.
+func (r *Record) staying() (count int) {
+	for _, e := range r.Entries {
+		if e.Live() && e.Stores && !e.Leaving {
+			count++
+		}
+	}
+	return count
+}
+
+// Doubtful returns the absent members whose data is not known to be on two other nodes.
+func (r *Record) Doubtful() []Entry {
+	return slices.DeleteFunc(slices.Clone(r.Entries), func(e Entry) bool { return !e.Stores || !e.Absent() || e.Copies == Confirmed })
+}
+
+// Confirmable returns the absent members whose acknowledged changes are all on some running node. Their copies are
+// confirmed as soon as the running nodes have caught up with each other. ack is the number of nodes that store a change
+// before it is acknowledged, or 0 for all.
+//
+// A member that has not handed its data over qualifies only if each of its changes has had a second copy, and no other
+// absent member can be the one with that copy. One whose drain has failed never does.
+func (r *Record) Confirmable(ack int) []Entry {
+	doubtful := r.Doubtful()
+	if r.staying() < 2 {
+		return nil
+	}
+	for _, e := range doubtful {
+		failed := e.State == health.Left && e.Protocol >= health.HandoverProtocol
+		if e.Copies != Single && (len(doubtful) > 1 || ack == 1 || !e.Outlived || !e.Succeeded || failed) {
+			return nil
+		}
+	}
+	return doubtful
+}
+
+// Confirm records what is known about the copies of a member's data, unless the member has been restarted since.
+func (r *Roster) Confirm(m health.Member, copies Copies) {
+	r.change(func(record *Record) {
+		if i := record.index(m.ID); i >= 0 && record.Entries[i].Started.Equal(m.Started) {
+			record.Entries[i].Copies = max(record.Entries[i].Copies, copies)
+		}
+	})
+}
+
+// ConfirmSettled confirms the members that Confirmable has returned, after the running nodes have caught up with each
+// other. It does nothing if one of them has changed, or another member has gone in the meantime.
+func (r *Roster) ConfirmSettled(members []Entry) {
+	r.change(func(record *Record) {
+		if !slices.Equal(record.Doubtful(), members) {
+			return
+		}
+		for _, e := range members {
+			record.Entries[record.index(e.ID)].Copies = Confirmed
+		}
+	})
+}
