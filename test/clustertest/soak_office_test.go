@@ -29,22 +29,33 @@ type office struct {
 
 // openOffice returns when everybody has logged in.
 func openOffice(c *cluster, length time.Duration) (*office, error) {
-	o, key := &office{report: filepath.Join(c.dir, "office"), length: length}, filepath.Join(c.dir, "office.key")
-	if err := errors.Join(os.RemoveAll(o.report+".json"), os.WriteFile(key, base64.RawURLEncoding.AppendEncode(nil, c.issuer.key.Seed()), 0o600)); err != nil {
+	o := &office{report: filepath.Join(c.dir, "office"), length: length}
+	var targets []string
+	for _, n := range c.nodes {
+		targets = append(targets, "--target", n.url(""), "--admin", n.admin(""))
+	}
+	err := o.start(c.program, c.issuer, officePeople, targets...)
+	if o.process == nil {
 		return nil, err
 	}
-	cmd := exec.Command(c.program, "loadtest", "run", "office", "--plain", "--users", fmt.Sprint(officePeople), "--duration", length.String(),
-		"--report", o.report, "--issuer", c.issuer.url, "--issuer-key", key, "--audience", audience)
-	for _, n := range c.nodes {
-		cmd.Args = append(cmd.Args, "--target", n.url(""), "--admin", n.admin(""))
+	return o, err
+}
+
+func (o *office) start(program string, i *issuer, people int, targets ...string) error {
+	key := o.report + ".key"
+	if err := errors.Join(os.RemoveAll(o.report+".json"), os.WriteFile(key, base64.RawURLEncoding.AppendEncode(nil, i.key.Seed()), 0o600)); err != nil {
+		return err
 	}
+	cmd := exec.Command(program, "loadtest", "run", "office", "--plain", "--users", fmt.Sprint(people), "--duration", o.length.String(),
+		"--report", o.report, "--issuer", i.url, "--issuer-key", key, "--audience", audience)
+	cmd.Args = append(cmd.Args, targets...)
 	cmd.Env = append(os.Environ(), "ROLLCALL_ADMIN_TOKEN="+operatorToken)
 	cmd.Stdout, cmd.Stderr = &o.output, &o.output
 	var err error
 	if o.process, err = nodetest.StartProcess(cmd, nil); err != nil {
-		return nil, err
+		return err
 	}
-	return o, testkit.Poll(soakPatience, func() error {
+	return testkit.Poll(soakPatience, func() error {
 		if o.process.Alive() && !strings.Contains(o.output.String(), "\nload ") {
 			return errors.New("the load has not begun")
 		}
