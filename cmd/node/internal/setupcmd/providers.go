@@ -29,6 +29,7 @@ var providers = []provider{{
 	steps: `Under App registrations, add an application for this organisation only.
 Add the redirect URI under the platform Web, not Single-page application.
 Create a client secret, and copy its Value, not its Secret ID.
+It expires within two years: replace it in its file before then.
 The tenant's guests can sign in too. To keep them out, turn on Assignment required
 under Enterprise applications, assign your people, and grant admin consent.`,
 }, {
