@@ -118,6 +118,7 @@ components:
         cluster: {type: string, description: Missing if the node is alone.}
         self: {type: string, description: This node's id.}
         epoch: {type: integer, format: int64, description: Of the shard table. It rises and may differ between nodes.}
+        identity: {type: string, description: Of the cluster. Absent until the node has founded or joined one.}
         tableHash: {type: string, description: Equal on nodes that assign shards alike.}
         members: &members {type: array, items: {$ref: "#/components/schemas/MemberReport"}}
         shards: {$ref: "#/components/schemas/ShardReport"}
@@ -239,12 +240,19 @@ components:
           keptForOthers: *int, clockAheadMs: *long, lastBackup: *time, remembersSince: *time}
         latency: {$ref: "#/components/schemas/HealthLatency"}
         tenants: {$ref: "#/components/schemas/HealthTenants"}
+        settings: {$ref: "#/components/schemas/HealthSettings"}
         disk: {$ref: "#/components/schemas/HealthDisk"}
         certificates: {type: object, additionalProperties: *time, description: When each certificate expires.}
         issuers: {type: array, items: {$ref: "#/components/schemas/HealthIssuer"}}
         absent: {type: array, items: {$ref: "#/components/schemas/HealthMember"}, description: The members that this node misses.}
         rows: {$ref: "#/components/schemas/HealthRows"}
         conditions: {type: array, items: {$ref: "#/components/schemas/HealthCondition"}}
+    HealthSettings:
+      type: object
+      description: A checksum of each setting that should be the same on all nodes, by name.
+      properties:
+        tokens: {type: object, additionalProperties: *string}
+        other: {type: object, additionalProperties: *string}
     HealthCondition:
       type: object
       description: The last result of an outside system, a budget or a store at one node.
