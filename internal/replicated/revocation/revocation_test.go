@@ -145,3 +145,17 @@ func TestRevokingAnAddressAlsoEndsThePageSessionsOfItsLowerCase(t *testing.T) {
 		t.Errorf("the sessions of %v have ended", ended)
 	}
 }
+
+func TestSeveralRevocationsAreLiftedTogetherOrNotAtAll(t *testing.T) {
+	v := load(t, replicatedtest.Lone(t), nil)
+	fill(t, v, 2)
+	lift := func(a, b string) error {
+		return v.Lift(t.Context(), []*messages.Revocation{{Tenant: home[:], Mri: a, Lifted: true}, {Tenant: home[:], Mri: b, Lifted: true}})
+	}
+	if err := lift("8:u0", "8:unknown"); err == nil || len(v.List()) != 2 {
+		t.Errorf("got %v, and %d revocations remain", err, len(v.List()))
+	}
+	if err := lift("8:u0", "8:u1"); err != nil || len(v.List()) != 0 {
+		t.Errorf("got %v, and %d revocations remain", err, len(v.List()))
+	}
+}
