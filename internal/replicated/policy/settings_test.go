@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rollcall/cluster/topology"
 	"rollcall/internal/base/order"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
@@ -121,6 +122,7 @@ func TestOptInHoldsAtEveryMomentOfAHeal(t *testing.T) {
 		for range 2 {
 			write(t, other, tenant, func(p *presence.Policy) { p.Grace = time.Minute }, "grace")
 		}
+		testkit.Must(t, one.Fill(t.Context(), topology.Member{ID: "n2", Protocol: OneWriteProtocol})) // before the other side has combined anything
 		replicatedtest.Meet(one, two)
 		synctest.Wait()
 		if got := other.Get(tenant); !reflect.DeepEqual(got, strict.Get(tenant)) || got.Grace != time.Minute || got.History != 0 {
