@@ -134,6 +134,10 @@ func TestClustersStayApart(t *testing.T) {
 					w.one("staging", staging...)
 					w.reports(production[0], "another cluster", true)
 					w.reports(staging[0], "another cluster", true)
+					final := production[0].Identity().Final && staging[0].Identity().Final
+					if err := production[0].Refuse(staging[0].Self()); (err != nil) != final {
+						t.Errorf("both identities are final: %t; gossip is told %v", final, err)
+					}
 					w.out("more than one cluster", w.start(w.add(1)...)...)
 
 					each(w.nodes[3:], stopped)
