@@ -42,12 +42,14 @@ var writtenRows = map[byte]string{
 	policyRows: "policies", 'Q': "policies' settings", revocationRows: "revocations", 'k': "API keys", 's': "cookie keys", 'l': "calendar links",
 	'c': "connectors' reports", problemRows: "connectors' problems", 'd': "the directory", 'e': "erasures", 'b': "the last backup",
 	'o': "ended sessions of the page", 'n': "companies", 'W': "withdrawals of tokens", 'N': "names", 'D': "the default policy",
+	'i': "the settings that decide user ids", restoreRows: "the times of restores",
 }
 
 const (
 	policyRows     = 'P' // records of their own in a backup
 	revocationRows = 'R' // the same
 	problemRows    = 'p' // in no backup: that they are written shows only in the reads of problemsKind
+	restoreRows    = 'r' // only in the nodes to which the backups are restored
 )
 
 // storedKinds holds the kinds of data in a backup.
@@ -76,7 +78,7 @@ func (s storedKinds) missing() (names []string) {
 		}
 	}
 	for _, prefix := range sorted(writtenRows) {
-		if !s.rows[prefix] && prefix != problemRows {
+		if !s.rows[prefix] && prefix != problemRows && prefix != restoreRows {
 			names = append(names, writtenRows[prefix])
 		}
 	}
