@@ -9,7 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"rollcall/client"
 	"rollcall/cmd/node/internal/backupcmd"
+	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/gatewaytest"
 	"rollcall/internal/testkit"
 )
@@ -97,4 +99,19 @@ func TestDirectoryOfBackupsStandsForOneThatHasTheData(t *testing.T) {
 	publish(anew, "alice")
 	old.has(after(anew, 2003), `-2003\S+ has less than \S+-2001`)
 	old.has(after(wentBack, 2004), `backup is \S+-2004`)
+}
+
+// Two nodes whose backups are merged stand for the sides of a partition.
+func TestConditionalPolicyWriteSetsOnlyWhatItChanges(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	dir, strict, other := t.TempDir(), operate(t, "", nil), operate(t, "", nil)
+	strict.has(strict.admin("PATCH", "policy?set=optIn=true", ""), "^200")
+	backedUp(t, backupcmd.Backup{Admin: []string{strict.Admin}, Output: dir + "/strict"})
+	_, err := other.api(other.App(t)).UpdatePolicy(t.Context(), devissuer.HomeTenant.String(), func(p *client.Policy) { p.Org = "Acme" })
+	other.must(err)
+	backedUp(t, backupcmd.Backup{Admin: []string{other.Admin}, Output: dir + "/other"})
+
+	tool(t, "restore", "--data", dir+"/data", dir+"/strict", dir+"/other")
+	wantParts(t, operate(t, dir+"/data", nil).admin("GET", "policy", ""), `"org":"Acme"`, `"optIn":true`)
 }

@@ -244,14 +244,15 @@ func (a *policies) admit(r *http.Request) (*auth.Identity, presence.TenantID, er
 	return id, tenant, err
 }
 
-// set stores p. If the request has If-Match, the stored policy must still have one of the listed versions.
+// set stores p. If the request has If-Match, the stored policy must still have one of the listed versions. Only the
+// settings that differ from it then count as written, so that the others undo no change beyond a partition.
 func (a *policies) set(r *http.Request, p presence.Policy) (presence.Policy, error) {
 	tags := strings.Join(r.Header.Values("If-Match"), ",")
 	versions, anyVersion := parseTags(tags)
 	if tags == "" || anyVersion {
 		return a.front.Actors.SetPolicy(r.Context(), p)
 	}
-	return a.front.Actors.SetPolicyIf(r.Context(), p, versions)
+	return a.front.Actors.SetPolicyIf(policy.NewContext(r.Context(), nil), p, versions)
 }
 
 // parseTags returns the versions in an If-Match header, and reports whether it contains "*". It accepts weak tags,
