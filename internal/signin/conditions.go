@@ -158,14 +158,18 @@ func (p *provider) judge(err error) condition.Result {
 
 // Run probes the provider after a failure and for as long as it fails, until ctx is done.
 func (s *Service) Run(ctx context.Context) {
+	var reached time.Time
 	for p := s.provider; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-p.outcomes.doubted:
 		case <-p.outcomes.visited: // a browser never returns from a provider that is down
+			if time.Since(reached) < probePause {
+				continue
+			}
 			if _, err := p.fetchDiscovery(ctx); err == nil {
-				_ = pause.For(ctx, probePause) // it fails only when ctx ends
+				reached = time.Now()
 				continue
 			}
 		}
