@@ -75,7 +75,9 @@ func (c *Replicator) pull(to protocol.Member, p protocol.Pull) {
 			failed()
 		}
 	}
-	if !c.pullPacer.add(start) {
+	if m, _ := c.view.Load().table.Member(nodeID(to)); m.Leaving && p.Awaited {
+		start()
+	} else if !c.pullPacer.add(start) {
 		failed()
 	}
 }
@@ -314,8 +316,8 @@ type pullPacer struct {
 	stop    context.CancelFunc
 }
 
-// PacePulls makes the Replicator call wait before each request for a page, except while a member is leaving, because a
-// drain has a deadline. wait must return an error only when its context is done. Call PacePulls at most once, before Start.
+// PacePulls makes the Replicator call wait before each request for a page, unless a draining member waits for it.
+// wait must return an error only when its context is done. Call PacePulls at most once, before Start.
 func (c *Replicator) PacePulls(wait func(context.Context) error) {
 	ctx, stop := context.WithCancel(context.Background())
 	c.pullPacer = pullPacer{waiting: make(chan func(), maxPacedPulls), stop: stop}
@@ -324,7 +326,7 @@ func (c *Replicator) PacePulls(wait func(context.Context) error) {
 		for {
 			select {
 			case start := <-c.pullPacer.waiting:
-				if c.view.Load().leaving || wait(ctx) == nil {
+				if wait(ctx) == nil {
 					start()
 				}
 			case <-ctx.Done():

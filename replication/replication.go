@@ -332,9 +332,8 @@ func (c *Replicator) Close() {
 
 // view presents a shard table with the member names that the protocol uses.
 type view struct {
-	table   *topology.Table
-	names   map[string]protocol.Member // process names of the members that may hold replicas, by member ID
-	leaving bool                       // one of them is leaving
+	table *topology.Table
+	names map[string]protocol.Member // process names of the members that may hold replicas, by member ID
 }
 
 func newView(t *topology.Table) *view {
@@ -342,7 +341,6 @@ func newView(t *topology.Table) *view {
 	for i := range t.Members {
 		if m := &t.Members[i]; m.Roles&topology.Presence != 0 { // includes leaving members, which still have their data
 			v.names[m.ID] = protocol.Member(m.Name())
-			v.leaving = v.leaving || m.Leaving
 		}
 	}
 	return v

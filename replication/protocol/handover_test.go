@@ -54,7 +54,7 @@ func TestShardThatALeaverWaitsForIsPulledFirst(t *testing.T) {
 	first := takeSent[Pull](m)[0]
 	m.Receive(now, "a", ExtraReplicas{Round: 1, Table: 1, Shards: []uint16{90}, Roots: []uint64{7}})
 	m.Receive(now, "a", Page{ID: first.ID, Shard: first.Shard})
-	if next := takeSent[Pull](m); len(next) != 1 || next[0].Shard != 90 {
+	if next := takeSent[Pull](m); len(next) != 1 || next[0].Shard != 90 || !next[0].Awaited || first.Awaited {
 		t.Errorf("the next pulls are %+v", next)
 	}
 }

@@ -62,6 +62,8 @@ type (
 		Shard uint16
 		Have  any // a summary of the sender's data, filled in by the runtime
 		After any // the previous page's Next, or nil for the first page
+
+		Awaited bool // for the runtime: the receiver waits for the sender to confirm the shard
 	}
 	// Page is one part of the answer to a Pull. Root is the shard's digest at the time the page was read.
 	Page struct {

@@ -78,13 +78,19 @@ func (m *Machine) tickPulls() {
 	m.startPulls()
 }
 
-// startPulls starts up to maxPulls pulls, taking the peers in turn. A shard is pulled from one peer at a time.
+// startPulls starts up to maxPulls pulls, first of the shards whose confirmation a peer waits for.
 func (m *Machine) startPulls() {
+	m.startPullsAmong(func(p *peer) *shard.Set { return &p.awaited })
+	m.startPullsAmong(func(p *peer) *shard.Set { return &p.pulling })
+}
+
+// startPullsAmong takes the peers in turn. A shard is pulled from one peer at a time.
+func (m *Machine) startPullsAmong(shards func(*peer) *shard.Set) {
 	idle := 0
 	for len(m.pulls.active) < maxPulls && idle < len(m.view.peers) && m.pulls.resumeAt <= m.elapsed {
 		m.pulls.nextPeer++
 		p := m.view.peers[m.pulls.nextPeer%len(m.view.peers)]
-		if q := m.nextPull(p); q != nil {
+		if q := m.nextPull(p, shards(p)); q != nil {
 			idle = 0
 			m.pulls.active = append(m.pulls.active, q)
 			m.sendPull(q)
@@ -94,15 +100,13 @@ func (m *Machine) startPulls() {
 	}
 }
 
-func (m *Machine) nextPull(p *peer) *pull {
-	if p.suspected {
+func (m *Machine) nextPull(p *peer, among *shard.Set) *pull {
+	if p.suspected || among.Len() == 0 {
 		return nil
 	}
-	for _, shards := range []*shard.Set{&p.awaited, &p.pulling} {
-		for s := range shards.All() {
-			if p.pulling.Has(s) && m.pulls.of(s) == nil {
-				return &pull{peer: p, shard: s}
-			}
+	for s := range p.pulling.All() {
+		if among.Has(s) && m.pulls.of(s) == nil {
+			return &pull{peer: p, shard: s}
 		}
 	}
 	return nil
@@ -111,7 +115,7 @@ func (m *Machine) nextPull(p *peer) *pull {
 func (m *Machine) sendPull(q *pull) {
 	q.id = m.id()
 	q.deadline = m.elapsed + pageTime
-	m.send(q.peer.name, Pull{ID: q.id, Table: m.view.table, Shard: q.shard, After: q.next})
+	m.send(q.peer.name, Pull{ID: q.id, Table: m.view.table, Shard: q.shard, After: q.next, Awaited: q.peer.awaited.Has(q.shard)})
 }
 
 // onPull serves a page of a shard, unless the requesting member has a different shard table. In that case this member

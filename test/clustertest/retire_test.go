@@ -119,8 +119,17 @@ func (s *notes) lost(t *testing.T, n *node) (count int) {
 func (s *notes) drain(t *testing.T, what string, nodes ...*node) {
 	t.Helper()
 	began, done, failed := time.Now(), s.done.Load(), s.failed.Load()
-	testkit.Must(t, errors.Join(terminate(nodes, 0), awaitDrains(nodes, retirePatience+maxWait)))
-	progress("retire: %s: %s; meanwhile %d changes acknowledged, %d failed", what, short(time.Since(began)), s.done.Load()-done, s.failed.Load()-failed)
+	testkit.Must(t, terminate(nodes, 0))
+	testkit.Must(t, testkit.Poll(retirePatience, func() error {
+		if v, err := nodes[0].view(); nodes[0].alive() && (err != nil || v.serving() > 0) {
+			return errors.New("the node still serves shards")
+		}
+		return nil
+	}))
+	served := time.Since(began)
+	testkit.Must(t, awaitDrains(nodes, retirePatience+maxWait))
+	progress("retire: %s: %s, of which %s for active users; meanwhile %d changes acknowledged, %d failed",
+		what, short(time.Since(began)), short(served), s.done.Load()-done, s.failed.Load()-failed)
 }
 
 // awaitCopies waits until every running node has all its users.
