@@ -34,6 +34,9 @@ const (
 // HistoryDir is the name of package history's folder.
 const HistoryDir = "history"
 
+// nodeFiles are the files that other parts of a node keep in the directory.
+var nodeFiles = []string{"cluster", "roster", "user-ids"}
+
 // CheckDir returns an error if dir is not a directory or holds other files than a store. It takes no lock.
 func CheckDir(dir string) error {
 	if info, err := os.Stat(dir); errors.Is(err, syscall.ENOTDIR) || err == nil && !info.IsDir() {
@@ -122,7 +125,7 @@ func KeepOwner(dir string) error {
 		}
 		return err
 	}
-	for _, ours := range []string{IdentityFile, BadgerDir, BallastFile, HistoryDir} {
+	for _, ours := range append([]string{IdentityFile, BadgerDir, BallastFile, HistoryDir}, nodeFiles...) {
 		err = errors.Join(err, filepath.WalkDir(filepath.Join(dir, ours), give))
 	}
 	return err
