@@ -99,7 +99,7 @@ func showParent(options kong.HelpOptions, k *kong.Context, parent *kong.Node) er
 // overview lists the top-level commands under the headings of their groups, one line each.
 func overview(w io.Writer, program *kong.Application) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\nUsage: %s COMMAND [FLAGS]\n", program.Help, program.Name)
+	fmt.Fprintf(&b, "%s\nUsage: %s COMMAND [FLAGS]. For flags and examples: %[2]s help COMMAND\n", program.Help, program.Name)
 	heading := ""
 	for _, command := range program.Children {
 		if command.Hidden {
@@ -111,7 +111,6 @@ func overview(w io.Writer, program *kong.Application) error {
 		}
 		fmt.Fprintf(&b, "  %-18s %s\n", command.Name, command.Help)
 	}
-	fmt.Fprintf(&b, "\nRun \"%s help COMMAND\" for a command's flags and examples.\n", program.Name)
 	_, err := io.WriteString(w, b.String())
 	return err
 }
