@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/internal/base/release"
+	product "rollcall/internal/base/release"
 )
 
 func TestChecksums(t *testing.T) {
@@ -123,7 +123,7 @@ func TestInstallFromGit(t *testing.T) {
 
 func TestPackageManagersRankABuildBetweenReleases(t *testing.T) {
 	begin(t, "dpkg-deb", "rpm")
-	next, between := strings.CutSuffix(release.Version, "-dev")
+	next, between := strings.CutSuffix(product.Version, "-dev")
 	ranks := []string{"1.0.0+20991231000000", strings.TrimSpace(run(t, "dpkg-deb", "--field", built(t, runtime.GOARCH+".deb"), "Version"))}
 	if between {
 		ranks = append(ranks, next)

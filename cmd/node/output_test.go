@@ -276,7 +276,9 @@ func TestJSONFlagMeansTheSameEverywhere(t *testing.T) {
 	}
 	elsewhere := []string{"watch", "forget"} // need a second user or a dead member
 	// These commands produce a running node, a file, a token or a script, so they have no --json.
-	without := []string{"serve", "setup", "token", "config", "backup", "diagnose", "certs", "rotate-gossip-key", "loadtest", "completion", "man", "version"}
+	without := []string{
+		"serve", "setup", "invite", "join", "token", "config", "backup", "diagnose", "certs", "rotate-gossip-key", "loadtest", "completion", "man", "version",
+	}
 	for _, command := range kong.Must(&commands{}).Model.Children {
 		if command.Name == "agent" || command.Name == "keys" || command.Name == "connectors" || command.Name == "policy" || command.Name == "directory" {
 			continue // their subcommands have the flag, and are run above or in their own tests

@@ -137,8 +137,11 @@ func TestReleaseClients(t *testing.T) {
 			nodes, err := built()
 			testkit.Must(t, err)
 			t.Parallel() // each process has a network of its own
-			play := exec.CommandContext(t.Context(), releasedProgram(commit, "clustertest"),
-				"-test.v", "-test.run=^TestCluster$/^restart$", "-clustertest.short", "-clustertest.node="+nodes)
+			play := exec.CommandContext(t.Context(), releasedProgram(commit, "clustertest.test"),
+				"-test.v", "-test.run=^TestCluster$/^restart$", "-clustertest.node="+nodes)
+			if !atLeast(commit, fourthRelease) { // later ones choose their scenarios by build tag
+				play.Args = append(play.Args, "-clustertest.short")
+			}
 			play.Dir = inRepository("bin", commit, "clustertest") // where its scenarios are
 			if atLeast(commit, thirdRelease) {
 				play.Dir = inRepository("bin", commit, "test", "clustertest")

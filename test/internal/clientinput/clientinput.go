@@ -36,8 +36,11 @@ type reader struct {
 
 const module = "rollcall/"
 
-// elsewhere lists the folders to skip, because they handle tokens or tests and not client requests.
-var elsewhere = []string{"auth", "gatewaytest", "testdata"}
+// elsewhere lists the folders to skip, because they handle tokens, other nodes or tests and not client requests.
+var elsewhere = []string{"auth", "vetting", "gatewaytest", "testdata"}
+
+// amongNodes lists the packages whose JSON only nodes write, for each other and for their disks.
+var amongNodes = []string{module + "internal/admin/roster", module + "internal/userids", module + "internal/base/lineage"}
 
 // servers are the folders whose packages accept requests.
 var servers = []string{"gateway", "internal/admin", "internal/node"}
@@ -156,6 +159,9 @@ func (r *reader) note(table map[string]string, info *types.Info, e ast.Expr) {
 // members records the JSON field names of a struct, including nested ones.
 func (r *reader) members(t types.Type, where string) {
 	if t == nil {
+		return
+	}
+	if n, ok := t.(*types.Named); ok && n.Obj().Pkg() != nil && slices.Contains(amongNodes, n.Obj().Pkg().Path()) {
 		return
 	}
 	switch u := t.Underlying().(type) {
