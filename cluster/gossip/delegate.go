@@ -88,9 +88,10 @@ func (d delegate) admit(n *memberlist.Node) (m topology.Member, err error) {
 	if err := d.g.checkMode(m); err != nil && n.Name != d.g.name {
 		return m, err
 	}
+	running := n.State == memberlist.StateAlive
 	// The updates of a listed node are accepted, or it would stay in the list with its previous badge.
-	if refuse := d.g.config.Refuse; refuse != nil && !d.g.roster.listed(n.Name) {
-		if err := refuse(m); err != nil {
+	if refuse := d.g.config.Refuse; refuse != nil && running && !d.g.roster.listed(n.Name) {
+		if err := refuse(m, n.Address()); err != nil {
 			return m, fmt.Errorf("%w: %w", errStranger, err)
 		}
 	}

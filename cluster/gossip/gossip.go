@@ -48,8 +48,9 @@ type Config struct {
 	// IsMember reports whether a node belongs to the cluster. One that does not is passed to Changed, but is neither
 	// counted nor in the Status. If IsMember is nil, all nodes belong. It must not block.
 	IsMember func(topology.Member) bool
-	// Refuse returns the reason why a node must be kept out of the gossip, or nil. It may be nil, and must not block.
-	Refuse func(topology.Member) error
+	// Refuse returns the reason why the node at a gossip address must be kept out of the gossip, or nil. It may be nil,
+	// and must not block.
+	Refuse func(m topology.Member, addr string) error
 }
 
 // Gossip is this node's membership in the cluster and its view of the other members.
@@ -75,7 +76,7 @@ type Gossip struct {
 	forgot      atomic.Bool              // an operator has made this node forget a member
 	lastJoin    atomic.Pointer[string]   // the error of the last search for members; nil after a success
 	excluded    atomic.Pointer[error]    // why this node must leave the cluster; nil if it need not
-	tried       atomic.Pointer[seedList] // the seeds of the last search; nil before the first has ended
+	resolved    atomic.Pointer[seedList] // the seeds of the last search; nil before the first has ended
 	dirty       chan struct{}            // signals that the member list may have changed
 	redescribed chan struct{}            // signals that this member's own description has changed
 
@@ -377,16 +378,13 @@ type Status struct {
 	LastJoin string // the error of the last search for members; empty if it succeeded
 	Expect   int
 	Health   int // memberlist's health score: 0 is healthy, up to 7 if this node is slow to handle probes
-
-	SeedsTried bool // a search for members has ended
-	SeedsMet   bool // every seed is a live member; never true for dns: seeds, which may gain addresses
 }
 
 // Status returns this node's view of the members.
 func (g *Gossip) Status() Status {
 	return Status{
 		Addr: g.Addr(), Members: g.roster.known(), Seeds: slices.Clone(g.config.Join), Joined: g.joined.Load(),
-		LastJoin: g.joinError(), Expect: g.expected(), Health: g.health(), SeedsTried: g.tried.Load() != nil, SeedsMet: g.seedsMet(),
+		LastJoin: g.joinError(), Expect: g.expected(), Health: g.health(),
 	}
 }
 

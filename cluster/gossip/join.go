@@ -41,7 +41,7 @@ func (g *Gossip) seek() {
 		now := g.config.Now()
 		paused := pauses.Check(now.Sub(begun))
 		if (paused || !now.Before(next)) && !g.leaving.Load() {
-			if paused || !g.joined.Load() || g.incomplete() || g.tried.Load() == nil && len(g.seeds)+len(g.met) > 0 {
+			if paused || !g.joined.Load() || g.incomplete() || g.resolved.Load() == nil && len(g.seeds)+len(g.met) > 0 {
 				failures = g.search(paused, failures)
 				g.goAlone(begun)
 			} else {
@@ -71,7 +71,7 @@ func (g *Gossip) delay(failures int) time.Duration {
 // incomplete reports whether any known or expected member is missing.
 func (g *Gossip) incomplete() bool {
 	return len(g.roster.missing()) > 0 || g.count(Alive)+g.count(Suspect) < g.expected() ||
-		len(g.seeds)+len(g.met) > 0 && g.withoutMembers() || g.hasUnknownSeed()
+		len(g.seeds)+len(g.met) > 0 && g.withoutMembers() || g.hasUnknownSeed() || g.seedsMayBeStale()
 }
 
 // hasUnknownSeed reports whether a seed's IP address belongs to no live member. Such a seed may be a node that has lost
@@ -90,30 +90,15 @@ func (g *Gossip) hasUnknownSeed() bool {
 // withoutMembers reports whether no other member of this node's cluster is alive.
 func (g *Gossip) withoutMembers() bool { return g.count(Alive)+g.count(Suspect) < 2 }
 
-// seedList holds the addresses of the seeds.
-type seedList struct {
-	addrs    []netip.AddrPort
-	complete bool // all seeds were resolved
-}
-
-func (g *Gossip) seedsMet() bool {
-	tried, members := g.tried.Load(), g.roster.known()
-	if tried == nil || !tried.complete || slices.ContainsFunc(g.seeds, func(s seed) bool { return s.dns }) {
-		return len(g.seeds) == 0
-	}
-	return !slices.ContainsFunc(tried.addrs, func(at netip.AddrPort) bool {
-		return !slices.ContainsFunc(members, func(p Peer) bool { return p.live() && p.Gossip == at.String() })
-	})
-}
-
 // search contacts seeds and missing members. It returns the number of consecutive searches that have reached nobody.
 func (g *Gossip) search(paused bool, failures int) int {
 	ctx, cancel := context.WithTimeout(g.ctx, g.tuning.lastJoin)
 	defer cancel()
 	seeds, err := g.tuning.lookup.resolve(ctx, g.seeds)
 	addrs := g.targets(slices.Clone(seeds), paused)
+	g.resolved.Store(&seedList{seeds, err == nil, g.resolved.Load() != nil})
 	reached, failed := g.contact(addrs)
-	g.tried.Store(&seedList{seeds, err == nil})
+	g.resolved.Store(&seedList{seeds, err == nil, true})
 	err = errors.Join(err, failed)
 	g.metrics.joins.WithLabelValues("reached").Add(float64(reached))
 	switch {
@@ -269,9 +254,9 @@ func (g *Gossip) remember() {
 	g.met, g.written = met, true
 }
 
-// goAlone lets a node without seeds start alone if it has found no member within aloneAfter.
+// goAlone lets a node with no seed but itself start alone if it has found no member within aloneAfter.
 func (g *Gossip) goAlone(since time.Time) {
-	if len(g.seeds) == 0 && !g.joined.Load() && g.config.Now().Sub(since) >= aloneAfter && !g.joined.Swap(true) {
+	if !g.joined.Load() && !g.hasOtherSeeds() && g.config.Now().Sub(since) >= aloneAfter && !g.joined.Swap(true) {
 		g.config.Log.Warn("no member of the last run answers; serving without them and continuing to search", "members", g.met)
 		g.touch()
 	}

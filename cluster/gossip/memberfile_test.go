@@ -89,3 +89,14 @@ func TestFileOfMembersIsOnlyAHint(t *testing.T) {
 		t.Errorf("a broken file names %v", got)
 	}
 }
+
+func TestNodeThatIsItsOwnSeedOutlivesTheOtherMembers(t *testing.T) {
+	testkit.Slow(t)
+	first, second := startReal(t, 0, nil), startReal(t, 1, nil)
+	testkit.Must(t, first.Close())
+	testkit.Must(t, second.Close())
+	last := startReal(t, 0, func(c *Config, _ *tuning) {
+		c.Bind, c.Join, c.Met = first.Addr(), []string{first.Addr()}, []netip.AddrPort{netip.MustParseAddrPort(second.Addr())}
+	})
+	testkit.Eventually(t, "the node goes on alone", func() bool { return last.Ready() == nil })
+}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"net/netip"
+	"strings"
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/admin"
@@ -26,7 +27,7 @@ func (n *Node) openIdentity(c *Config) error {
 	v := vetting.Config{Host: host, Self: n.self, Dir: c.Store.Dir, Log: c.Log, Now: c.Now}
 	if c.Cluster != nil {
 		host.met = c.Cluster.Met
-		v.HasSeeds, v.Seeks = len(c.Cluster.Join) > 0, len(c.Cluster.Join)+len(c.Cluster.Met) > 0
+		v.Seeds, v.Seeks = strings.Join(c.Cluster.Join, ","), len(c.Cluster.Join)+len(c.Cluster.Met) > 0
 		// Both files came with one release, so a directory that lacks only the roster was never in a cluster.
 		v.NoRoster = len(n.roster.Members()) == 0 && (len(c.UserIDs.Used) == 0 || len(c.Cluster.Met) > 0)
 	}
@@ -81,7 +82,10 @@ func (h *identityHost) Search() vetting.Search {
 		return vetting.Search{}
 	}
 	status := g.Status()
-	s := vetting.Search{Tried: status.SeedsTried, Whole: status.SeedsMet && len(h.node.roster.Absent()) == 0, Addr: status.Addr}
+	s := vetting.Search{
+		SeedStatus: g.SeedStatus(), Addr: status.Addr,
+		Whole: len(h.node.roster.Absent()) == 0, LacksStore: h.node.roster.LacksStore(h.node.actors.Table()),
+	}
 	for _, p := range status.Members {
 		s.Addresses = append(s.Addresses, p.Gossip)
 	}
@@ -91,20 +95,13 @@ func (h *identityHost) Search() vetting.Search {
 	return s
 }
 
-func (h *identityHost) Stores() (ids []string) {
-	for _, m := range h.node.actors.Table().Members {
-		if m.Roles&topology.Presence != 0 {
-			ids = append(ids, m.ID)
-		}
-	}
-	return ids
-}
+func (h *identityHost) Admitted() []topology.Member { return h.node.actors.Table().Members }
 
 func (h *identityHost) UserIDs() userids.Settings { return *h.node.userIDs.Load() }
 
 func (h *identityHost) CheckUserIDs(s userids.Settings) error {
 	stored := clusterdata.Of(h.node.actors).IDRules.Schemes()
-	if len(stored) == 0 && h.node.userIDsBind() { // this node is about to store its own
+	if len(stored) == 0 && h.HasData() { // none are stored before the first user
 		stored = h.UserIDs().Schemes
 	}
 	return s.Check(stored)

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"rollcall/cluster/topology"
@@ -29,10 +30,17 @@ func (n *Node) UseUserIDs(s userids.Settings) { n.userIDs.Store(&s) }
 
 // userIDsBind reports whether the cluster has users. Until then an operator may try out settings.
 func (n *Node) userIDsBind() bool {
-	if n.self.Roles&topology.Presence == 0 && n.identity.Identity().Established() {
-		return true // a pure gateway stores no users
+	if len(clusterdata.Of(n.actors).IDRules.Schemes()) > 0 {
+		return true
 	}
-	return n.HasUsers() || len(clusterdata.Of(n.actors).IDRules.Schemes()) > 0
+	if n.self.Roles&topology.Presence != 0 {
+		return n.HasUsers()
+	}
+	// A pure gateway cannot know with which settings the users were stored. It decides only if no storing member can.
+	has := func(roles topology.Role) bool {
+		return slices.ContainsFunc(n.actors.Table().Members, func(m topology.Member) bool { return m.Roles == roles })
+	}
+	return n.identity.Identity().Established() && has(topology.Presence) && !has(everyRole)
 }
 
 // recordUserIDs stores the node's settings as the cluster's, once after the start and after each reload.

@@ -40,5 +40,6 @@ func (s Settings) Check(stored Schemes) error {
 // Remedy says what to do if the settings contradict the cluster's.
 func (s Settings) Remedy() string {
 	return "Give the node the cluster's issuers, --tenant, --tenant-claim and --user-claim. " +
-		"To change them on purpose, give every node the new settings and --accept-user-ids " + s.Schemes.Fingerprint()
+		"After a change, no revocation, deactivation or block applies to the new ids. If you mean that, or have restored " +
+		"a backup from before such a change, give every node the new settings and --accept-user-ids " + s.Schemes.Fingerprint()
 }

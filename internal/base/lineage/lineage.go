@@ -42,15 +42,16 @@ func (a Identity) Replaces(b Identity) bool {
 	return a.Replaced != 0 && (a.Replaced == b.ID || a.Replaced == Unnamed && b.Inherited && !b.Final)
 }
 
-// Supersedes reports whether a comes from a restore that the data of b would undo. started is when b's process started.
+// Supersedes reports whether a comes from a restore that the data of b would undo. ranThrough reports whether b's
+// node stores users and has been running since before that restore.
 //
-// To go back in time, an operator stops all nodes. So if a member has kept running, a restored directory that has not
+// To go back in time, an operator stops all such nodes. So if one has kept running, a restored directory that has not
 // served yet is meant to bring lost data back into that cluster.
-func (a Identity) Supersedes(b Identity, started int64) bool {
+func (a Identity) Supersedes(b Identity, ranThrough bool) bool {
 	if a.Restored == 0 || b.ID == 0 || b.ID == a.ID {
 		return false
 	}
-	older, recovery := b.Inherited || b.Founded < a.Restored, a.ID == 0 && started < a.Restored
+	older, recovery := b.Inherited || b.Founded < a.Restored, a.ID == 0 && ranThrough
 	return a.Replaces(b) || older && !recovery
 }
 

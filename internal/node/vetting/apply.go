@@ -19,7 +19,7 @@ const (
 	askTimeout = 5 * time.Second
 	// refusalPause is the time after which a refused node applies again. Either side may have new settings by then.
 	refusalPause = 2 * time.Second
-	// trialTime is how long a new cluster with data waits for seeds that it has never met, before its identity is final.
+	// trialTime is how long a new cluster with data waits for nodes that its seeds do not name yet, before its identity is final.
 	trialTime = 10 * time.Minute
 )
 
@@ -31,7 +31,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	for {
 		k.step(ctx)
 		wait := restPoll
-		if !k.Identity().Filled && k.meeting() {
+		if !k.Identity().Filled && k.meeting() || k.unheard.Load() {
 			wait = joinPoll
 		}
 		select {
@@ -53,6 +53,7 @@ func (k *Keeper) meeting() bool {
 func (k *Keeper) step(ctx context.Context) {
 	k.save()
 	v, own := k.view(), k.Identity()
+	k.observe(ctx, v)
 	obstacle := k.obstacle(v)
 	k.yielding.Store(obstacle != nil && own.Filled && !own.Established())
 	if _, refused := errors.AsType[*refusal](obstacle); refused {
@@ -62,7 +63,7 @@ func (k *Keeper) step(ctx context.Context) {
 	}
 	to, err := sponsors(own, v.others())
 	switch {
-	case err != nil:
+	case err != nil, k.askingSeeds():
 	case len(to) > 0:
 		k.sawOthers = k.sawOthers || identityOf(to[0]).Established()
 		if !time.Now().Before(k.retryAt) {
@@ -77,6 +78,46 @@ func (k *Keeper) step(ctx context.Context) {
 		k.set(k.found(own))
 		k.cfg.Log.Info("no node that was found has a cluster's data, so a new cluster begins", "identity", k.Identity().ID.String())
 	}
+}
+
+// observe notes what the node has waited for and now has: a member that stores users, its admission, and all its seeds.
+func (k *Keeper) observe(ctx context.Context, v *view) {
+	if len(k.stores()) > 0 {
+		k.metStore.Store(true)
+	}
+	if k.unheard.Load() {
+		ctx, cancel := context.WithDeadline(ctx, k.filledAt.Add(meetTime))
+		defer cancel()
+		k.unheard.Store(slices.ContainsFunc(k.reached(v.fellows), func(m topology.Member) bool {
+			d, err := k.ask(ctx, v, m)
+			return err == nil && !d.Admitted && ctx.Err() == nil
+		}))
+	}
+	if !k.awaitsSeed() {
+		return
+	}
+	if s := k.cfg.Host.Search(); s.Met || s.Dynamic {
+		k.mu.Lock()
+		k.record.Awaits, k.saved = "", false
+		k.mu.Unlock()
+	}
+}
+
+// awaitsSeed reports whether this is a member of a new cluster that has never met all of the node's seeds.
+func (k *Keeper) awaitsSeed() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.record.Awaits != "" && k.record.Filled && !k.record.Established()
+}
+
+// stores returns the ids of the admitted members that store users.
+func (k *Keeper) stores() (ids []string) {
+	for _, m := range k.cfg.Host.Admitted() {
+		if m.Roles&topology.Presence != 0 {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // report records the result of an application to a cluster.
@@ -106,7 +147,7 @@ func (k *Keeper) mayFound(v *view) bool {
 	case !listed || !k.cfg.Host.Search().Tried:
 		return false
 	case len(reached) == 0:
-		return len(v.unchecked) == 0 && (!k.cfg.HasSeeds || len(k.refused(v)) == 0)
+		return len(v.unchecked) == 0 && (k.cfg.Seeds == "" || len(k.refused(v)) == 0)
 	case len(reached) < len(fresh) && k.meeting():
 		return false
 	}
@@ -140,8 +181,10 @@ func (k *Keeper) isFinal(v *view) bool {
 		k.dataSince = time.Now()
 	}
 	agreed := !slices.ContainsFunc(v.others(), func(m topology.Member) bool { return identityOf(m).Filled && identityOf(m).ID != own.ID })
-	whole := agreed && len(v.fellows) > 0 && k.cfg.Host.Search().Whole
-	return !k.dataSince.IsZero() && (whole || !own.Inherited && time.Since(k.dataSince) >= trialTime)
+	s := k.cfg.Host.Search()
+	knowsAll := s.Met && !s.Dynamic || own.Inherited && !k.record.NoRoster
+	whole := agreed && len(v.fellows) > 0 && s.Whole && knowsAll
+	return !k.dataSince.IsZero() && (whole || !own.Inherited && !k.awaitsSeed() && time.Since(k.dataSince) >= trialTime)
 }
 
 // apply has one of a cluster's members check this node, fetches that cluster's table, and takes its identity.
@@ -166,6 +209,8 @@ func (k *Keeper) apply(ctx context.Context, v *view, members []topology.Member) 
 		if err := k.fill(ctx, v, append([]string{sponsor.ID}, d.Stores...)); err != nil {
 			return err
 		}
+		k.filledAt = time.Now()
+		k.unheard.Store(true)
 	}
 	k.set(d.Identity)
 	k.yielding.Store(false)
@@ -180,7 +225,7 @@ func unreachable(m topology.Member) error {
 // ask sends this node's application to a member. A member of an earlier release cannot check it, and has no identity.
 func (k *Keeper) ask(ctx context.Context, v *view, sponsor topology.Member) (d decision, err error) {
 	if identityOf(sponsor).ID == lineage.Unnamed {
-		return decision{Identity: k.found(lineage.Identity{Inherited: true})}, nil
+		return decision{Identity: k.found(lineage.Identity{Inherited: true}), Admitted: true}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -195,7 +240,7 @@ func (k *Keeper) ask(ctx context.Context, v *view, sponsor topology.Member) (d d
 	case err != nil:
 		return d, fmt.Errorf("%w (%w)", unreachable(sponsor), err)
 	case d.Refusal != nil && d.Refusal.Foreign:
-		k.remember(sponsor, unchecked, explain(foreign, v.self, sponsor))
+		k.remember(sponsor, "", unchecked, stranger(sponsor, identityOf(v.self)))
 		fallthrough
 	case d.Refusal != nil:
 		return d, fmt.Errorf("the cluster refuses this node: %w", d.Refusal)
@@ -226,7 +271,11 @@ func (k *Keeper) fill(ctx context.Context, v *view, members []string) error {
 
 func (k *Keeper) application(v *view) *application {
 	h := k.cfg.Host
-	a := &application{Node: v.self.ID, Fellows: append(h.Roster(), v.self.ID), HasData: h.HasData(), Seeks: k.cfg.Seeks, Gossip: h.Search().Addr, UserIDs: h.UserIDs()}
+	s := h.Search()
+	a := &application{Node: v.self.ID, Fellows: append(h.Roster(), v.self.ID), HasData: h.HasData(), Seeded: s.Nodes, UserIDs: h.UserIDs()}
+	if len(s.Addrs) == 0 {
+		a.Gossip = s.Addr
+	}
 	for _, m := range v.fellows {
 		a.Fellows = append(a.Fellows, m.ID)
 	}
@@ -248,16 +297,22 @@ func (k *Keeper) Answer(_ context.Context, question []byte) ([]byte, error) {
 	if i < 0 || !own.Record.Filled || k.superseded(v) != nil {
 		return nil, errors.New("it cannot check this node now")
 	}
-	d, applicant := decision{Identity: own.Record.Identity, Stores: h.Stores()}, others[i]
+	d, applicant := decision{Identity: own.Record.Identity, Stores: k.stores()}, others[i]
+	d.Admitted = slices.ContainsFunc(h.Admitted(), func(m topology.Member) bool { return m.ID == a.Node && m.Roles != 0 })
 	switch err := h.CheckUserIDs(a.UserIDs); {
 	case related(&a, own):
 	case !mayMerge(&a, own, slices.Contains(h.Search().Addresses, a.Gossip)):
-		d.Refusal = &refusal{fmt.Sprintf("the data directory of the node at %s belongs to another cluster", applicant.Addr), strangerRemedy, true}
+		d.Refusal = stranger(applicant, d.Identity)
+	case len(d.Stores) == 0 && v.self.Roles&topology.Presence == 0 && !k.metStore.Load() && h.Search().LacksStore:
+		d.Refusal = &refusal{
+			Cause:  fmt.Sprintf("the node at %s has found only gateways, whose copy of the cluster's data may be old", applicant.Addr),
+			Remedy: `Start a member that stores users. If all their disks are lost, restore a backup, or run "rollcall forget" for each at a gateway.`,
+		}
 	case err != nil:
 		d.Refusal = &refusal{Cause: fmt.Sprintf("on the node at %s, %v", applicant.Addr, err), Remedy: a.UserIDs.Remedy()}
 	}
 	if d.Refusal != nil {
-		k.remember(applicant, unchecked, d.Refusal)
+		k.remember(applicant, "", unchecked, d.Refusal)
 		k.warnings.Warn(applicant.Addr, "a node was refused", "error", d.Refusal)
 	}
 	return json.Marshal(d)

@@ -27,6 +27,16 @@ func (s standing) refused() bool { return s >= foreign }
 
 func identityOf(m topology.Member) lineage.Identity { return lineage.FromBadge(m.Badge) }
 
+// ranThrough reports whether m stores users and has been running since before the restore of the other node's data.
+func ranThrough(m, restored topology.Member) bool {
+	return m.Roles&topology.Presence != 0 && int64(m.Incarnation) < identityOf(restored).Restored
+}
+
+// supersedes reports whether the data of b would undo the restore that a's data comes from.
+func supersedes(a, b topology.Member) bool {
+	return identityOf(a).Supersedes(identityOf(b), ranThrough(b, a))
+}
+
 // judge returns the standing of other. known reports whether it is in the roster of self. Such a node is a fellow under
 // any established identity, because the nodes of an upgraded cluster may each have made one before they met.
 func judge(self, other topology.Member, known bool) standing {
@@ -36,9 +46,9 @@ func judge(self, other topology.Member, known bool) standing {
 	switch {
 	case self.ID == other.ID, both && (own.ID == theirs.ID || known):
 		return fellow
-	case own.Supersedes(theirs, int64(other.Incarnation)):
+	case supersedes(self, other):
 		return outdated
-	case theirs.Supersedes(own, int64(self.Incarnation)):
+	case supersedes(other, self):
 		return superseder
 	case own.Final && theirs.Final && own.ID != theirs.ID:
 		return foreign
@@ -49,10 +59,11 @@ func judge(self, other topology.Member, known bool) standing {
 }
 
 const (
-	emptyRemedy    = "start it once with --reset-data, which moves its data aside"
-	strangerRemedy = "Give each cluster its own --cluster name, and check --join. To move a node into the other cluster, " + emptyRemedy + "."
-	restoreRemedy  = "Stop each node that has a directory from before the restore, and " + emptyRemedy + ". " +
-		"To bring lost data into a cluster instead, restore into a new directory while that cluster runs."
+	emptyRemedy    = "start each once with --reset-data, which moves its data aside"
+	strangerRemedy = "If these are two clusters, give each its own --cluster name, and check --join. If nodes have lost their disks " +
+		"and begun anew, keep the disks of the older cluster: stop all nodes of the newer one, then " + emptyRemedy + "."
+	restoreRemedy = "To keep the cluster's present data, stop the restored node, and start it once with --reset-data or restore into a new directory " +
+		"without --replace. To go back to the backup, first stop all nodes with a directory from before the restore, then " + emptyRemedy + "."
 )
 
 // refusal says why two nodes do not work together, and what to do.
@@ -67,17 +78,14 @@ func (r *refusal) Error() string { return r.Cause + ". " + r.Remedy }
 // explain returns the refusal for a standing that is refused.
 func explain(s standing, self, other topology.Member) *refusal {
 	own, theirs := identityOf(self), identityOf(other)
-	at := func(i lineage.Identity) string { return time.UnixMilli(i.Restored).UTC().Format(time.RFC3339) }
 	r := &refusal{Remedy: restoreRemedy, Foreign: true}
 	switch s {
 	case outdated:
-		r.Cause = fmt.Sprintf("the data directory of the node at %s is from before the restore of %s", other.Addr, at(own))
+		r.Cause = fmt.Sprintf("the data directory of the node at %s is from before the restore of %s", other.Addr, timeText(own.Restored))
 	case superseder:
-		r.Cause = fmt.Sprintf("the node at %s has the data of a restore of %s, and this node's data directory is from before that", other.Addr, at(theirs))
+		r.Cause = fmt.Sprintf("the node at %s has the data of a restore of %s, and this node's data directory is from before that", other.Addr, timeText(theirs.Restored))
 	default:
-		r.Cause = fmt.Sprintf("the node at %s belongs to another cluster: its identity is %s, and this node's is %s", other.Addr, theirs.ID, own.ID)
-		r.Remedy = strangerRemedy
-		return r
+		return stranger(other, own)
 	}
 	if !own.Replaces(theirs) && !theirs.Replaces(own) {
 		r.Cause += ", or from another cluster"
@@ -85,6 +93,20 @@ func explain(s standing, self, other topology.Member) *refusal {
 	}
 	return r
 }
+
+// stranger returns the refusal of m by a cluster that it does not belong to.
+func stranger(m topology.Member, cluster lineage.Identity) *refusal {
+	describe := func(i lineage.Identity) string {
+		if i.Inherited {
+			return fmt.Sprintf("%s, which began under an earlier release", i.ID)
+		}
+		return fmt.Sprintf("%s, which began at %s", i.ID, timeText(i.Founded))
+	}
+	cause := fmt.Sprintf("the node at %s belongs to another cluster: it has the data of %s, and not of %s", m.Addr, describe(identityOf(m)), describe(cluster))
+	return &refusal{cause, strangerRemedy, true}
+}
+
+func timeText(unixMilli int64) string { return time.UnixMilli(unixMilli).UTC().Format(time.RFC3339) }
 
 var errTwoClusters = errors.New("the seeds lead to more than one cluster, and this node cannot tell which is its own. " +
 	`Run "rollcall health" at a member, stop the nodes that do not belong there or correct --join, and restart this node`)
@@ -95,7 +117,7 @@ func sponsors(own lineage.Identity, others []topology.Member) ([]topology.Member
 	var named, unnamed []topology.Member
 	for _, m := range others {
 		theirs := identityOf(m)
-		superseded := slices.ContainsFunc(others, func(o topology.Member) bool { return identityOf(o).Supersedes(theirs, int64(m.Incarnation)) })
+		superseded := slices.ContainsFunc(others, func(o topology.Member) bool { return supersedes(o, m) })
 		switch {
 		case !theirs.Filled || superseded:
 		case theirs.ID == lineage.Unnamed:
@@ -133,8 +155,8 @@ type application struct {
 	Record  lineage.Record   `json:"record"`
 	Fellows []string         `json:"fellows"` // the ids of its present and former fellow members, and its own
 	HasData bool             `json:"hasData"`
-	Seeks   bool             `json:"seeks"`  // it was started to join other nodes
-	Gossip  string           `json:"gossip"` // its address
+	Seeded  []string         `json:"seeded"` // the ids of the nodes that its seeds lead to
+	Gossip  string           `json:"gossip"` // its address, if it has no seed but itself
 	UserIDs userids.Settings `json:"userIds"`
 }
 
@@ -142,20 +164,25 @@ type application struct {
 type decision struct {
 	Refusal  *refusal         `json:"refusal,omitempty"`
 	Identity lineage.Identity `json:"identity"`
-	Stores   []string         `json:"stores"` // the ids of the members that store users
+	Stores   []string         `json:"stores"`   // the ids of the members that store users
+	Admitted bool             `json:"admitted"` // the member already works with the applicant
 }
 
 // related reports whether two nodes have been members of one cluster before.
 func related(a, b *application) bool {
 	unknowable := a.Record.Inherited && b.Record.Inherited && (a.Record.NoRoster || b.Record.NoRoster)
-	return a.Record.Filled && (unknowable || slices.ContainsFunc(a.Fellows, func(id string) bool { return slices.Contains(b.Fellows, id) }))
+	return a.Record.Filled && (unknowable || shareAny(a.Fellows, b.Fellows))
 }
 
 // mayMerge reports whether an unrelated applicant may bring its data into the cluster of own. That holds for a new node
-// that has served for a moment before it found the others, such as a first node that has lost its disk.
+// that has served before it found the others: one whose seeds lead to them, or a first node that has lost its disk.
 func mayMerge(a, own *application, hasMembersAddress bool) bool {
 	if !a.Record.Filled || !a.HasData || !own.HasData && !own.Record.Established() {
 		return true
 	}
-	return !a.Record.Established() && (a.Seeks || hasMembersAddress)
+	return !a.Record.Established() && (hasMembersAddress || shareAny(a.Seeded, own.Fellows) || !own.Record.Established() && shareAny(own.Seeded, a.Fellows))
+}
+
+func shareAny(a, b []string) bool {
+	return slices.ContainsFunc(a, func(id string) bool { return slices.Contains(b, id) })
 }

@@ -14,6 +14,8 @@ import (
 const (
 	// meetTime is how long a starting node waits for nodes that it can do without.
 	meetTime = 3 * time.Second
+	// seedTime is how long a starting node that has found members waits for the answers of its other seeds.
+	seedTime = 500 * time.Millisecond
 	// visitTime is how long a refused node is remembered. One that still runs makes contact again sooner.
 	visitTime   = 20 * time.Second
 	maxVisitors = 64
@@ -21,12 +23,14 @@ const (
 
 var (
 	errUnfilled = errors.New("the node waits for a member of its cluster to check it and fill it with the cluster's data")
+	errUnheard  = errors.New("the node has joined, and waits until the members know it")
 	errAlone    = errors.New("the node has found no member of its cluster yet, only nodes that have not joined it")
 )
 
 // visitor is a node that this one has refused.
 type visitor struct {
 	topology.Member
+	gossip   string // its gossip address, if gossip does not list it
 	standing standing
 	refusal  *refusal
 	seen     time.Time
@@ -58,7 +62,7 @@ func (k *Keeper) viewOf(self topology.Member, list []topology.Member) *view {
 		case s == unchecked:
 			v.unchecked = append(v.unchecked, m)
 		default:
-			k.remember(m, s, explain(s, self, m))
+			k.remember(m, "", s, explain(s, self, m))
 		}
 	}
 	return v
@@ -68,29 +72,33 @@ func (k *Keeper) view() *view {
 	k.mu.Lock()
 	list := k.list
 	k.mu.Unlock()
-	return k.viewOf(k.Self(), list)
+	self := k.Self()
+	if i := slices.IndexFunc(list, func(m topology.Member) bool { return m.ID == self.ID }); i >= 0 {
+		self.Addr = list[i].Addr
+	}
+	return k.viewOf(self, list)
 }
 
 // IsMember reports whether m is this node or a member of its cluster.
 func (k *Keeper) IsMember(m topology.Member) bool { return k.standing(k.Self(), m) == fellow }
 
 // Refuse returns the reason why gossip must not take m into its list, or nil.
-func (k *Keeper) Refuse(m topology.Member) error {
+func (k *Keeper) Refuse(m topology.Member, gossipAddr string) error {
 	self := k.Self()
 	s := k.standing(self, m)
 	if !s.refused() {
 		return nil
 	}
 	r := explain(s, self, m)
-	k.remember(m, s, r)
+	k.remember(m, gossipAddr, s, r)
 	return r
 }
 
-func (k *Keeper) remember(m topology.Member, s standing, r *refusal) {
+func (k *Keeper) remember(m topology.Member, gossipAddr string, s standing, r *refusal) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.visitors[m.Addr] != nil || len(k.visitors) < maxVisitors {
-		k.visitors[m.Addr] = &visitor{m, s, r, time.Now()}
+		k.visitors[m.Addr] = &visitor{m, gossipAddr, s, r, time.Now()}
 	}
 }
 
@@ -99,7 +107,7 @@ func (k *Keeper) refused(v *view) []*visitor {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	maps.DeleteFunc(k.visitors, func(addr string, x *visitor) bool {
-		return time.Since(x.seen) > visitTime || slices.ContainsFunc(v.fellows, func(m topology.Member) bool {
+		return time.Since(x.seen) > visitTime || addr == v.self.Addr || slices.ContainsFunc(v.fellows, func(m topology.Member) bool {
 			return m.Addr == addr && m.Incarnation >= x.Incarnation
 		})
 	})
@@ -122,10 +130,18 @@ func (k *Keeper) Screen(list []topology.Member) (connect, members []topology.Mem
 	// The list's own entry counts, so that this node never takes part under a description that it has not announced.
 	self := list[slices.IndexFunc(list, func(m topology.Member) bool { return m.ID == k.cfg.Self.ID })]
 	v := k.viewOf(self, list)
-	if connect = withoutBadges(append(v.others(), self)); !started && (!identityOf(self).Filled || k.obstacle(v) != nil) {
+	if connect = withoutBadges(append(v.others(), self)); !started && (k.askingSeeds() || !identityOf(self).Filled || k.obstacle(v) != nil) {
 		return connect, nil
 	}
 	return connect, withoutBadges(append(v.fellows, self))
+}
+
+// askingSeeds reports whether the node has only just started, and some seed may still tell it of a restore.
+func (k *Keeper) askingSeeds() bool {
+	k.mu.Lock()
+	early := time.Since(k.listed) < seedTime
+	k.mu.Unlock()
+	return early && k.cfg.Seeks && !k.cfg.Host.Search().Tried
 }
 
 // Started records that the node takes part in its cluster. From then on, no stranger can make it wait.
@@ -145,7 +161,12 @@ func withoutBadges(list []topology.Member) []topology.Member {
 }
 
 // Ready returns the reason why the node's identity keeps it from serving, or nil.
-func (k *Keeper) Ready() error { return k.obstacle(k.view()) }
+func (k *Keeper) Ready() error {
+	if k.unheard.Load() {
+		return errUnheard
+	}
+	return k.obstacle(k.view())
+}
 
 // Yielding reports whether this node has served by itself, and now waits to be filled by the cluster that it has found.
 // It takes no lock.
@@ -164,9 +185,9 @@ func (k *Keeper) obstacle(v *view) error {
 	switch {
 	case err != nil:
 		return err
-	case pending && (!own.Established() || !started && patient), !own.Filled && (len(v.unchecked) > 0 || failure != nil):
+	case pending && (!own.Established() && k.expects(to) || !started && patient), !own.Filled && (len(v.unchecked) > 0 || failure != nil):
 		return cmp.Or(failure, errUnfilled)
-	case started || len(v.fellows) > 0 || own.Filled && !k.cfg.HasSeeds:
+	case started || len(v.fellows) > 0 || own.Filled && k.cfg.Seeds == "":
 		return nil
 	}
 	// The seeds have led to no member, so this node must not take itself for the whole cluster.
@@ -181,13 +202,25 @@ func (k *Keeper) obstacle(v *view) error {
 	return nil
 }
 
-// superseded returns a refusal if this node is starting, and has learned that its cluster has gone back in time.
+// expects reports whether this node may be meant to join the given members. A stranger must not make it stop serving.
+func (k *Keeper) expects(members []topology.Member) bool {
+	s := k.cfg.Host.Search()
+	return !k.awaitsSeed() || slices.ContainsFunc(members, func(m topology.Member) bool { return slices.Contains(s.Nodes, m.ID) })
+}
+
+// superseded returns a refusal if this node is starting, and has learned that its cluster has gone back in time. That
+// is not so if a member has run through the restore, or if this node has members and the restore may be another cluster's.
 func (k *Keeper) superseded(v *view) *refusal {
 	k.mu.Lock()
 	started := k.started
 	k.mu.Unlock()
 	for _, x := range k.refused(v) {
-		if !started && x.standing == superseder && (len(v.fellows) == 0 || identityOf(x.Member).Replaces(identityOf(v.self))) {
+		if started || x.standing != superseder || slices.ContainsFunc(v.fellows, func(m topology.Member) bool { return ranThrough(m, x.Member) }) {
+			continue
+		}
+		s, theirs := k.cfg.Host.Search(), identityOf(x.Member)
+		seeded := slices.Contains(s.Addrs, x.gossip) || slices.Contains(s.Nodes, x.ID)
+		if len(v.fellows) == 0 || theirs.Replaces(identityOf(v.self)) || theirs.Filled && seeded {
 			return x.refusal
 		}
 	}
@@ -221,6 +254,10 @@ func (k *Keeper) Conditions() []condition.Result {
 		results[0] = file.Failing("Free space on the disk. The node tries again by itself.", "The cluster's identity is not stored: %v", k.saveError)
 	}
 	k.mu.Unlock()
+	if k.awaitsSeed() && !k.meeting() {
+		results[1] = condition.Part{Check: "members"}.Warning("Start the missing nodes, or remove their addresses from --join.",
+			"This cluster is new, and has never met all of its seeds (%s). If one of them has earlier data, that is missing here.", k.cfg.Seeds)
+	}
 	refused := k.refused(v)
 	for _, x := range refused {
 		results = append(results, condition.Part{Check: "members", Subject: x.Addr}.Failing(x.refusal.Remedy, "A node is refused: %s.", x.refusal.Cause))

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/cluster/gossip"
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/lineage"
@@ -31,8 +32,8 @@ type Host interface {
 	HasData() bool
 	// Search describes the node's search for members.
 	Search() Search
-	// Stores returns the ids of the admitted members that store users.
-	Stores() []string
+	// Admitted returns the members that the node works with.
+	Admitted() []topology.Member
 	// UserIDs returns the node's settings that decide who a user is.
 	UserIDs() userids.Settings
 	// CheckUserIDs returns an error if a new node's settings contradict the cluster's.
@@ -50,10 +51,11 @@ type Host interface {
 
 // Search is the state of a node's search for members.
 type Search struct {
-	Tried     bool     // every seed has been tried once
-	Whole     bool     // every seed is a running member, and no member is missing
-	Addr      string   // the node's gossip address
-	Addresses []string // the gossip addresses of present and former members
+	gossip.SeedStatus
+	Whole      bool     // no member is missing
+	LacksStore bool     // a member that stores users is missing
+	Addr       string   // the node's gossip address
+	Addresses  []string // the gossip addresses of present and former members
 }
 
 // Config configures Open.
@@ -61,9 +63,9 @@ type Config struct {
 	Host     Host
 	Self     topology.Member
 	Dir      string // the data directory
-	HasSeeds bool
-	Seeks    bool // the node has seeds, or the addresses of the members of its last run
-	NoRoster bool // see lineage.Record; it counts only if the directory has no identity yet
+	Seeds    string // as they are configured, or empty
+	Seeks    bool   // the node has seeds, or the addresses of the members of its last run
+	NoRoster bool   // see lineage.Record; it counts only if the directory has no identity yet
 	Log      *slog.Logger
 	Now      func() time.Time
 }
@@ -74,12 +76,15 @@ type Keeper struct {
 	wake     chan struct{}
 	warnings *ratelog.Log
 	yielding atomic.Bool
+	unheard  atomic.Bool // the node is filled, but some members do not work with it yet
+	metStore atomic.Bool // it has worked with a member that stores users since its start
 
 	// These belong to Run.
 	saved     bool
 	dataSince time.Time // when the node was first seen to have data
 	sawOthers bool      // it has seen an established cluster, so it must not found one
 	retryAt   time.Time
+	filledAt  time.Time
 
 	mu        sync.Mutex
 	record    lineage.Record
@@ -107,7 +112,9 @@ func Open(c Config) *Keeper {
 		r = lineage.Record{Identity: k.found(lineage.Identity{Inherited: true}), NoRoster: c.NoRoster}
 	case r.ID == 0 && !c.Seeks:
 		r.Identity = k.found(r.Identity)
-	case r.Filled && !r.Established() && c.Host.HasData():
+	case !r.Filled:
+		r.Awaits = c.Seeds
+	case !r.Established() && c.Host.HasData() && (r.Awaits == "" || r.Awaits != c.Seeds):
 		r.Final = true // this is no longer the cluster's first start
 	}
 	k.record, k.saved = r, err == nil && r == stored

@@ -21,7 +21,7 @@ func TestNodesThatStartTogetherFormOneCluster(t *testing.T) {
 			t.Run(fmt.Sprint(name, "/", seed), func(t *testing.T) {
 				inWorld(t, func(w *world) {
 					dice := rand.New(rand.NewPCG(seed, 0))
-					nodes := each(w.add(2+dice.IntN(5), options...), func(n *node) { n.lacksSeed = true })
+					nodes := each(w.add(2+dice.IntN(5), options...), func(n *node) { n.dnsSeeds = true })
 					if nodes[0].old {
 						nodes[0].rows["data"] = true
 						each(each(w.start(nodes...), stopped), upgraded)
@@ -79,7 +79,7 @@ func TestNewNodesDoNotVouchForEachOther(t *testing.T) {
 func TestNewClusterStopsServingWhenItFindsTheRealOne(t *testing.T) {
 	inWorld(t, func(w *world) {
 		members := w.cluster("data")
-		added := each(w.cluster("early", func(n *node) { n.closed, n.lacksSeed = true, true }), in(0))
+		added := each(w.cluster("early", func(n *node) { n.closed, n.dnsSeeds = true, true }), in(0))
 		w.run(time.Second)
 		w.one("data", members...)
 		if !added[0].Yielding() || added[0].Ready() == nil {
@@ -114,12 +114,12 @@ func TestClustersStayApart(t *testing.T) {
 		"upgraded without a member": func(w *world, row string) []*node {
 			return w.start(each(each(w.cluster(row, old), stopped)[:2], upgraded)...)
 		},
-		"with a wrong seed": func(w *world, row string) []*node {
+		"with dns seeds": func(w *world, row string) []*node {
 			defer w.run(trialTime)
-			return w.cluster(row, func(n *node) { n.lacksSeed = true })
+			return w.cluster(row, func(n *node) { n.dnsSeeds = true })
 		},
 		"restarted": func(w *world, row string) []*node {
-			return w.start(w.cluster(row, func(n *node) { n.lacksSeed = true })...)
+			return w.start(w.cluster(row, func(n *node) { n.dnsSeeds = true })...)
 		},
 	}
 	for first, a := range kinds {
@@ -135,7 +135,7 @@ func TestClustersStayApart(t *testing.T) {
 					w.reports(production[0], "another cluster", true)
 					w.reports(staging[0], "another cluster", true)
 					final := production[0].Identity().Final && staging[0].Identity().Final
-					if err := production[0].Refuse(staging[0].Self()); (err != nil) != final {
+					if err := production[0].Refuse(staging[0].Self(), ""); (err != nil) != final {
 						t.Errorf("both identities are final: %t; gossip is told %v", final, err)
 					}
 					w.out("more than one cluster", w.start(w.add(1)...)...)
@@ -283,5 +283,113 @@ func TestSingleNodeRestartsBesideNodesThatCannotJoin(t *testing.T) {
 		if got := n.Applicants(); !slices.Equal(got, []string{"host2"}) {
 			t.Errorf("the applicants are %q", got)
 		}
+	})
+}
+
+func TestLastDiskReturnsToNodesThatHaveBegunAnew(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := each(w.cluster("data"), stopped)
+		wiped := w.start(each(each(nodes[:2], (*node).wipe), seeking(nodes...))...)
+		wiped[0].rows["late"] = true
+		w.run(trialTime + time.Second)
+		w.start(wiped...)
+		w.reports(wiped[0], "never met all of its seeds", true)
+		w.start(nodes[2])
+		w.one("data late", nodes...)
+		w.reports(wiped[0], "never met", false)
+	})
+}
+
+func TestNewClusterMergesOnlyWhereItsSeedsLead(t *testing.T) {
+	inWorld(t, func(w *world) {
+		production, staging := w.cluster("production"), w.add(3, in(1), func(n *node) { n.closed = true })
+		staging = w.start(each(staging, seeking(staging...))[:2]...)
+		staging[0].rows["staging"] = true
+		for _, change := range []func(*node){in(0), func(n *node) { n.closed = false }} {
+			each(staging, change)
+			w.run(5 * time.Second)
+			w.one("staging", staging...)
+		}
+		w.start(each(staging, seeking(production...))...)
+		w.one("production", production...)
+		w.reports(production[0], "keep the disks of the older cluster", true)
+	})
+}
+
+func TestGatewayLeftRunningDoesNotUndoARestore(t *testing.T) {
+	inWorld(t, func(w *world) {
+		stores := w.cluster("mistake")
+		w.start(w.add(1, gateway)...)
+		each(stores, (*node).wipe)[0].restore(false)
+		w.one("backup", w.start(stores...)...)
+	})
+}
+
+func TestMembersRestartBesideANodeThatWasRestoredByMistake(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := w.cluster("data")
+		nodes[0].restore(true)
+		w.out("To keep the cluster's present data", w.start(nodes[0])...)
+		w.start(nodes[1])
+		w.one("data", nodes[1:]...)
+	})
+}
+
+func TestOldDirectoriesDoNotVouchForEachOther(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := each(w.cluster("mistake"), stopped)
+		nodes[0].restore(false)
+		w.start(nodes[0])
+		w.out("from before", w.start(nodes[1:]...)...)
+		w.one("mistake", w.start(each(nodes[1:], seeking(nodes[1:]...))...)...) // the restored node may be another cluster's
+	})
+}
+
+func TestRestoredNodeDoesNotReportItsOwnPredecessor(t *testing.T) {
+	inWorld(t, func(w *world) {
+		n := each(w.cluster("mistake"), stopped)[0]
+		before := n.Self()
+		n.restore(true)
+		if w.start(n); n.Refuse(before, "") == nil {
+			t.Error("the predecessor is admitted")
+		}
+		w.reports(n, "refused", false)
+	})
+}
+
+func TestUpgradedClusterWithDNSSeedsBecomesFinal(t *testing.T) {
+	inWorld(t, func(w *world) {
+		if n := w.start(each(w.cluster("data", old, func(n *node) { n.dnsSeeds = true }), upgraded)...)[0]; !n.Identity().Final {
+			t.Errorf("the identity is %+v", n.Identity())
+		}
+	})
+}
+
+func TestGatewayFillsANodeOnlyIfItHasMetAStore(t *testing.T) {
+	inWorld(t, func(w *world) {
+		stores, g := w.cluster("data"), w.start(w.add(1, gateway)...)[0]
+		each(stores, stopped)
+		n := w.start(w.add(1)...)[0]
+		w.one("data", g, n)
+		n.wipe()
+		w.start(g)
+		w.out("only gateways", w.start(n)...)
+		w.one("data", w.start(stores[0])[0], g, n)
+	})
+}
+
+func TestNewNodeIsReadyWhenTheMembersKnowIt(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members, n := w.cluster("data"), w.add(1)[0]
+		n.open()
+		each(members, (*node).turn)
+		for range 3 {
+			n.turn()
+		}
+		if !n.Identity().Filled || n.Ready() == nil {
+			t.Errorf("the identity is %+v, and the node says %v", n.Identity(), n.Ready())
+		}
+		w.run(restPoll)
+		w.one("data", w.nodes...)
 	})
 }

@@ -33,11 +33,12 @@ type node struct {
 	rows    map[string]bool
 	roster  []string
 	claim   string
+	only    []*node // its seeds; if nil, they lead to every node
 
-	place                          int
-	up, old, seedless, closed      bool // closed: its data port reaches only nodes that are closed too
-	noRoster, lacksSeed, takesPart bool
-	members                        []string
+	place                         int
+	up, old, seedless, closed     bool // closed: its data port reaches only nodes that are closed too
+	noRoster, dnsSeeds, takesPart bool
+	members                       []string
 }
 
 func inWorld(t *testing.T, story func(w *world)) {
@@ -78,7 +79,7 @@ func (n *node) open() {
 	n.up, n.takesPart, n.members, n.Keeper, n.self.Incarnation = true, false, nil, nil, uint64(time.Now().UnixMilli())
 	if !n.old {
 		n.Keeper = Open(Config{
-			Host: n, Self: n.self, Dir: n.dir, HasSeeds: !n.seedless, Seeks: !n.seedless, NoRoster: n.noRoster,
+			Host: n, Self: n.self, Dir: n.dir, Seeds: n.seeds(), Seeks: !n.seedless, NoRoster: n.noRoster,
 			Log: slog.New(slog.DiscardHandler), Now: time.Now,
 		})
 	}
@@ -100,11 +101,13 @@ func (w *world) cluster(row string, options ...func(*node)) []*node {
 	return nodes
 }
 
-func in(place int) func(*node) { return func(n *node) { n.place = place } }
-func old(n *node)              { n.old = true }
-func upgraded(n *node)         { n.old = false }
-func seedless(n *node)         { n.seedless = true }
-func stopped(n *node)          { n.up = false }
+func seeking(seeds ...*node) func(*node) { return func(n *node) { n.only = seeds } }
+func gateway(n *node)                    { n.self.Roles = topology.Gateway }
+func in(place int) func(*node)           { return func(n *node) { n.place = place } }
+func old(n *node)                        { n.old = true }
+func upgraded(n *node)                   { n.old = false }
+func seedless(n *node)                   { n.seedless = true }
+func stopped(n *node)                    { n.up = false }
 
 func each(nodes []*node, change func(*node)) []*node {
 	for _, n := range nodes {
@@ -133,7 +136,7 @@ func (n *node) turn() {
 	}
 	var members []topology.Member
 	for _, o := range n.w.nodes {
-		if o.up && o.place == n.place && (n.Keeper == nil || n.Refuse(o.announced()) == nil) {
+		if o.up && o.place == n.place && (n.Keeper == nil || n.Refuse(o.announced(), o.self.Addr) == nil) {
 			members = append(members, o.announced())
 		}
 	}
@@ -160,7 +163,6 @@ func (w *world) byID(id string) *node {
 
 func (n *node) Roster() []string                      { return slices.Clone(n.roster) }
 func (n *node) HasData() bool                         { return len(n.rows) > 0 }
-func (n *node) Stores() []string                      { return n.members }
 func (n *node) Announce(topology.Member)              {}
 func (n *node) Reached(id string) bool                { return n.w.byID(id).closed == n.closed }
 func (n *node) CheckUserIDs(s userids.Settings) error { return s.Check(n.UserIDs().Schemes) }
@@ -169,8 +171,38 @@ func (n *node) UserIDs() userids.Settings {
 	return userids.Settings{Schemes: userids.Schemes{{Issuer: "https://login.example.com", UserClaim: n.claim}}}
 }
 
+func (n *node) Admitted() (list []topology.Member) {
+	for _, o := range n.w.nodes {
+		if slices.Contains(n.members, o.self.ID) {
+			list = append(list, o.announced())
+		}
+	}
+	return list
+}
+
+func (n *node) seeds() string {
+	if n.seedless {
+		return ""
+	}
+	text := "seeds"
+	for _, o := range n.only {
+		text += " " + o.self.Addr
+	}
+	return text
+}
+
 func (n *node) Search() Search {
-	s := Search{Tried: true, Whole: !n.lacksSeed && len(n.members) == len(n.roster), Addr: n.self.Addr}
+	s := Search{Whole: len(n.members) == len(n.roster), LacksStore: len(n.members) < len(n.roster), Addr: n.self.Addr}
+	s.Tried, s.Dynamic, s.Met = true, n.dnsSeeds, true
+	for _, o := range n.w.nodes {
+		if o == n || n.seedless || n.only != nil && !slices.Contains(n.only, o) {
+			continue
+		}
+		s.Addrs, s.Met = append(s.Addrs, o.self.Addr), s.Met && (n.only == nil || slices.Contains(n.members, o.self.ID))
+		if o.up && o.place == n.place {
+			s.Nodes = append(s.Nodes, o.self.ID)
+		}
+	}
 	for _, o := range n.w.nodes[:min(3, len(n.w.nodes))] {
 		s.Addresses = append(s.Addresses, o.self.Addr)
 	}

@@ -142,6 +142,7 @@ func (r *restored) print(dir string, m *display.Progress) {
 	}
 	if r.Replaced != "" {
 		m.Printf("the previous data is in %s", r.Replaced)
+		m.Printf("This node does not join nodes that still have the previous data. To repair one node of a running cluster, start it with --reset-data instead.")
 	}
 	if r.Reapplied != nil {
 		r.Reapplied.print(m)
