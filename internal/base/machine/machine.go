@@ -38,12 +38,12 @@ func ReadMemory() int64 {
 // MemoryGuard returns the value of HeldMemory at which a node refuses connections by default.
 func MemoryGuard() int64 { return Memory() / 100 * 85 }
 
-// HeldMemory returns the bytes that the last garbage collection could not free: the live heap, the stacks and the
-// runtime's own memory.
+// HeldMemory returns the bytes that the last garbage collection could not free: the live heap, the gaps between its
+// objects, the stacks and the runtime's own memory.
 func HeldMemory() int64 {
 	s := []metrics.Sample{
 		{Name: "/memory/classes/total:bytes"}, {Name: "/gc/heap/live:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
 	}
 	metrics.Read(s)

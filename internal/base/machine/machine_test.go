@@ -29,6 +29,24 @@ func TestGarbageIsNotHeld(t *testing.T) {
 	want("garbage", false)
 }
 
+func TestGapsBetweenLiveObjectsAreHeld(t *testing.T) {
+	const size, each = 64 << 20, 512
+	objects := make([][]byte, size/each)
+	for i := range objects {
+		objects[i] = make([]byte, each)
+	}
+	for i := range objects {
+		if i%8 != 0 {
+			objects[i] = nil
+		}
+	}
+	runtime.GC()
+	if got := HeldMemory(); got < size {
+		t.Errorf("%d MiB are held, although no page of %d MiB is free", got>>20, size>>20)
+	}
+	runtime.KeepAlive(objects)
+}
+
 func TestMemoryHigh(t *testing.T) {
 	for _, tt := range []struct {
 		cgroup, root string
