@@ -92,7 +92,7 @@ func (h *healthRoutes) figures(r *ClusterReport) health.Figures {
 	f := r.CompleteFigures(h.monitor.Figures())
 	h.view.updateRoster()
 	f.WantsToDrain, f.Absent, f.RemembersSince = wantsToDrain, h.view.Roster.Absent(), h.view.Roster.Record().Began
-	f.Tenants = h.tenants()
+	f.NotHandedOver, f.Tenants = h.view.Roster.Record().NotHandedOver(), h.tenants()
 	if h.view.Compared != nil {
 		f.Settings = h.view.Compared()
 	}

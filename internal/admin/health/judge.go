@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"rollcall/internal/base/condition"
 )
 
 // MaxBackupAge is the age above which the last backup makes a cluster degraded. It allows for a daily backup that is late.
@@ -95,7 +97,7 @@ func newJudgement(v View) *judgement {
 }
 
 func (j *judgement) add(check string, level Level, advice, format string, args ...any) {
-	j.report.Reasons = append(j.report.Reasons, Reason{check, level, fmt.Sprintf(format, args...), advice})
+	j.report.Reasons = append(j.report.Reasons, Reason{check, level, condition.Sentence(format, args...), advice})
 }
 
 func hasFigures(n Node) bool { return n.Figures != nil }
@@ -134,8 +136,11 @@ func (j *judgement) checkService() {
 	}
 	stores := len(where(j.live, func(n Node) bool { return n.Stores && stays(n) }))
 	if need := max(min(stores, 2), j.minCopies(), 1); j.report.Copies < need { // a commit needs a second node if there is one
-		j.add("copies", Down, "Start the missing nodes, or free space on the full disks.",
-			"Changes are refused: %s can store them, and it takes %d.", quantity(j.report.Copies, "node"), need)
+		advice := "See the other reasons. Start any node that is missing."
+		if j.report.Copies < stores {
+			advice = "Start the missing nodes, or free space on the full disks."
+		}
+		j.add("copies", Down, advice, "Changes are refused: %s can store them, and it takes %d.", quantity(j.report.Copies, "node"), need)
 	}
 }
 
@@ -167,6 +172,9 @@ func (j *judgement) checkGone(n Node) {
 	forget := fmt.Sprintf(`run "rollcall forget %s".`, j.uniqueLabel(n))
 	m, short := j.absent[n.ID]
 	switch {
+	case short && slices.ContainsFunc(j.answered, func(o Node) bool { return slices.Contains(o.Figures.NotHandedOver, n.ID) }):
+		j.add("members", Degraded, "Keep its disk, which may have data that no other node has, and start it again. Only if that disk is lost, "+forget,
+			"%s left %s ago without handing its data over.", n.Label(), span(j.Now.Sub(m.Since)))
 	case short && n.State == Left:
 		j.add("members", Degraded, "Start it again, and keep its disk unless its drain has succeeded. If it will not come back, "+forget, "%s left %s ago.", n.Label(), span(j.Now.Sub(m.Since)))
 	case short:

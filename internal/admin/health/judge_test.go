@@ -65,6 +65,10 @@ func TestVerdictAndReasons(t *testing.T) {
 		"at every threshold": {3, func(*View, *Figures) {}, Well, ""},
 		"dead": {3, func(v *View, _ *Figures) { v.lose(1, Dead) }, Degraded,
 			"members: n2 has been dead or cut off for 3 days.*forget n2.*\nmembers: There is no spare node.*\ncopies: .* 2 nodes instead of 3.*"},
+		"refused": {2, func(v *View, _ *Figures) {
+			v.Nodes = v.Nodes[:1]
+			v.Nodes[0].Leaving, v.Nodes[0].Figures.NotReady = true, "it is refused. Reset it."
+		}, Down, `members: No node.*\ncopies: Changes are refused.*See the other reasons[^,]*\nmembers: n1 is not ready: it is refused. Reset it\. .*`},
 		"dead and dropped by gossip":         {4, func(v *View, _ *Figures) { v.lose(3, Dead); v.Nodes = v.Nodes[:3] }, Degraded, "members: n4 has been dead.*"},
 		"dead, and one node has not noticed": {4, func(v *View, f *Figures) { v.lose(3, Dead); f.Absent = nil }, Degraded, "members: n4 has been dead.*"},
 		"forgotten while a node was down":    {4, func(v *View, f *Figures) { v.lose(3, Dead); v.Nodes, f.Absent = v.Nodes[:3], nil }, Well, ""},

@@ -122,6 +122,7 @@ type Figures struct {
 	Tenants  Tenants  `json:"tenants,omitzero"`
 
 	Absent         []Member  `json:"absent,omitempty"`        // the members in its roster that the cluster needs back
+	NotHandedOver  []string  `json:"notHandedOver,omitempty"` // the ids of those among them whose drain has not handed the data over
 	RemembersSince time.Time `json:"remembersSince,omitzero"` // when its roster was begun
 }
 

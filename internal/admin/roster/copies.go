@@ -50,6 +50,21 @@ func (r *Record) Doubtful() []Entry {
 	return slices.DeleteFunc(slices.Clone(r.Entries), func(e Entry) bool { return !e.Stores || !e.Absent() || e.Copies == Confirmed })
 }
 
+// leftWithData reports whether the member has left without the confirmation that its release waits for.
+func (e Entry) leftWithData() bool {
+	return e.State == health.Left && e.Protocol >= health.HandoverProtocol && e.Copies < Single
+}
+
+// NotHandedOver returns the ids of the absent members whose drain has failed, or has found no member that stays.
+func (r *Record) NotHandedOver() (ids []string) {
+	for _, e := range r.Doubtful() {
+		if e.leftWithData() {
+			ids = append(ids, e.ID)
+		}
+	}
+	return ids
+}
+
 // Confirmable returns the absent members whose acknowledged changes are all on some running node. Their copies are
 // confirmed as soon as the running nodes have caught up with each other. ack is the number of nodes that store a change
 // before it is acknowledged, or 0 for all.
@@ -62,8 +77,7 @@ func (r *Record) Confirmable(ack int) []Entry {
 		return nil
 	}
 	for _, e := range doubtful {
-		failed := e.State == health.Left && e.Protocol >= health.HandoverProtocol
-		if e.Copies != Single && (len(doubtful) > 1 || ack == 1 || !e.Outlived || !e.Succeeded || failed) {
+		if e.Copies != Single && (len(doubtful) > 1 || ack == 1 || !e.Outlived || !e.Succeeded || e.leftWithData()) {
 			return nil
 		}
 	}

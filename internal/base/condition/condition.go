@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -46,12 +47,21 @@ func (p Part) OK() Result { return Result{Part: p, Level: OK} }
 
 // Warning returns a result with the level Warning and a formatted cause.
 func (p Part) Warning(remedy, format string, args ...any) Result {
-	return Result{Part: p, Level: Warning, Cause: fmt.Sprintf(format, args...), Remedy: remedy}
+	return Result{Part: p, Level: Warning, Cause: Sentence(format, args...), Remedy: remedy}
 }
 
 // Failing returns a result with the level Failing and a formatted cause.
 func (p Part) Failing(remedy, format string, args ...any) Result {
-	return Result{Part: p, Level: Failing, Cause: fmt.Sprintf(format, args...), Remedy: remedy}
+	return Result{Part: p, Level: Failing, Cause: Sentence(format, args...), Remedy: remedy}
+}
+
+// Sentence is like fmt.Sprintf, but leaves out the format's final period after an argument that ends with one.
+func Sentence(format string, args ...any) string {
+	text := fmt.Sprintf(format, args...)
+	if strings.HasSuffix(format, ".") && strings.HasSuffix(text, "..") {
+		return text[:len(text)-1]
+	}
+	return text
 }
 
 // Board collects the results of one node. It is safe for concurrent use. The zero value is empty, and a nil Board

@@ -245,6 +245,7 @@ components:
         certificates: {type: object, additionalProperties: *time, description: When each certificate expires.}
         issuers: {type: array, items: {$ref: "#/components/schemas/HealthIssuer"}}
         absent: {type: array, items: {$ref: "#/components/schemas/HealthMember"}, description: The members that this node misses.}
+        notHandedOver: {type: array, items: *string, description: The ids of the absent members that left without handing their data over.}
         rows: {$ref: "#/components/schemas/HealthRows"}
         conditions: {type: array, items: {$ref: "#/components/schemas/HealthCondition"}}
     HealthSettings:
