@@ -177,7 +177,12 @@ func (h *handover) announce(ctx context.Context, table *topology.Table) {
 // silent: they may be running on without this node's data.
 func (h *handover) withoutStayers(began time.Time) (over bool, err error) {
 	if addrs := h.node.identity.Applicants(); len(addrs) > 0 {
-		h.obstacle = "The new nodes at " + strings.Join(addrs, ", ") + " have not joined the cluster"
+		// Even one that is stuck may be meant to replace this node, whose disk would be deleted after a drain that succeeds.
+		for i, addr := range addrs {
+			addrs[i] = cmp.Or(h.node.cluster.gossip.NameOf(addr), "a node") + " at " + addr
+		}
+		h.obstacle = "The drain has waited for new nodes that have not joined: " + strings.Join(addrs, ", ") +
+			`. "rollcall ready" there says why. To stop the whole cluster, stop them too`
 		return false, nil
 	}
 	var silent []string
