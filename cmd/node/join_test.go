@@ -45,9 +45,9 @@ func (m *machine) configure(more string) {
 		m.dir, m.host, saveIn(m.t, m.dir, "secret", rand.Text()+rand.Text()), more))
 }
 
-func (m *machine) start() *member {
+func (m *machine) start(flags ...string) *member {
 	m.Node = &nodetest.Node{Admin: "http://" + m.host + ":25081"}
-	m.Process, m.Log = nodetest.Background(m.t, nodetest.Command(m.t, "serve", "--config", m.config))
+	m.Process, m.Log = nodetest.Background(m.t, nodetest.Command(m.t, append([]string{"serve", "--config", m.config}, flags...)...))
 	nodetest.AwaitReady(m.t, m.Admin)
 	return &m.member
 }
@@ -183,6 +183,55 @@ func TestJoinNamesWhatIsWrongAndKeepsTheInvitation(t *testing.T) {
 	testkit.Must(t, err)
 	defer func() { _ = conn.Close() }()
 	testkit.Must(t, conn.ConnectionState().PeerCertificates[0].VerifyHostname("presence.example.com"))
+}
+
+func TestInviteAndJoinWarnOfSettingsThatWillSurprise(t *testing.T) {
+	t.Parallel()
+	a, b := newMachine(t), newMachine(t)
+	a.configure("")
+	a.invite()
+	a.start()
+	if said := a.invite(); strings.Contains(said, "! ") {
+		t.Errorf("a warning without a cause:\n%s", said)
+	}
+	text, err := os.ReadFile(a.config)
+	testkit.Must(t, err)
+	saveIn(t, a.dir, "rollcall.yaml", strings.Replace(string(text), "expect: 1", "expect: 2\nfeed-retention: 90m\nzone: east", 1))
+	const stale = "has not applied these changes to its configuration: expect, feed-retention."
+	line := a.invite()
+	wantParts(t, line, stale, "expect is 2, but the number of running members is 1")
+	wantParts(t, tool(t, "join", "--config", b.config, "--address", b.host, line), stale)
+	if text, err = os.ReadFile(b.config); err != nil || strings.Contains(string(text), "rollcall setup") {
+		t.Errorf("join has written %s, %v", text, err)
+	}
+}
+
+func TestStopNamesTheNewNodeThatItWaitsFor(t *testing.T) {
+	t.Parallel()
+	a, b := newMachine(t), newMachine(t)
+	a.configure("drain-timeout: 1s\n")
+	line := a.invite()
+	tool(t, "keys", "create", "reception", "--scope", "read", "--admin", a.start().Admin)
+	testkit.Must(t, b.join(line, "--name", "stuck"))
+	nodetest.Background(t, nodetest.Command(t, "serve", "--config", b.config, "--peer-advertise", b.host+":26999"))
+	a.awaitHealth("has not joined yet")
+	wantParts(t, fmt.Sprint(execute(t.Context(), io.Discard, "drain", "--admin", a.Admin)),
+		"stuck at "+b.host+":26999", "To stop the whole cluster, stop them too", "Keep this node's disk")
+}
+
+func TestHealthSaysThatADrainHasFailed(t *testing.T) {
+	t.Parallel()
+	a, b := newMachine(t), newMachine(t)
+	a.configure("")
+	line := a.invite()
+	a.start()
+	testkit.Must(t, b.join(line, "--name", "second"))
+	settled(t, &a.member, b.start())
+	b.Stop(t)
+	a.awaitHealth(`second left \d+ seconds? ago\."`)
+	settled(t, &a.member, b.start("--drain-timeout", "1ms", "--handover-timeout", "1ms"))
+	wantParts(t, fmt.Sprint(execute(t.Context(), io.Discard, "drain", "--admin", b.Admin)), "Keep this node's disk")
+	a.awaitHealth(`(?s)second left \d+ seconds? ago without handing its data over.*Keep its disk`)
 }
 
 func TestJoinRefusesAMemberThatDoesNotFit(t *testing.T) {

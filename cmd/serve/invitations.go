@@ -27,12 +27,30 @@ func (k *managedSecrets) sharedSettings() map[string]any {
 	return shared
 }
 
+// unapplied returns the names of the shared settings that a restart would change.
+func (k *managedSecrets) unapplied() (names []string) {
+	l := &k.main.live
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := load(l.input)
+	if next.Err() != nil { // the invite command refuses such a file
+		return nil
+	}
+	for i, s := range l.settings {
+		if sharing.IsShared(s.Name) && !s.Same(next.settings[i]) {
+			names = append(names, s.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // offer describes the cluster to an invited machine.
 func (k *managedSecrets) offer() invitation.Offer {
 	s := k.flags
 	o := invitation.Offer{
 		Shared: slices.Sorted(maps.Keys(k.sharedSettings())), Time: time.Now(), Version: Build().Version, Cluster: s.Cluster,
-		Listen: s.Listen, AdminListen: s.AdminListen, PublicURL: s.PublicURL, ACME: s.ACME,
+		Listen: s.Listen, AdminListen: s.AdminListen, PublicURL: s.PublicURL, ACME: s.ACME, Unapplied: k.unapplied(),
 		AdminTLS: s.AdminTLSCert != "" || s.adminUsesACME(), OneForBoth: s.AdminTLSCert == s.TLSCert,
 	}
 	if c := k.main.live.public.current.Load(); c != nil {

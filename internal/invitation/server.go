@@ -28,6 +28,9 @@ type Offer struct {
 	Others  []Member  `json:"others"` // the live members
 	Shared  []string  `json:"shared"` // the names of the settings that the Grant will have
 
+	// Unapplied names the shared settings that the member has changed in its file, but not put into effect.
+	Unapplied []string `json:"unapplied"`
+
 	// The member's listeners, after which the new machine models its own.
 	Listen      string `json:"listen"`
 	AdminListen string `json:"adminListen"`

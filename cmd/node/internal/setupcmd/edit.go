@@ -31,7 +31,7 @@ func (s setting) String() string {
 	return s.name + ": " + strings.TrimSpace(string(text))
 }
 
-const addedHeading = "# Added by rollcall setup."
+const addedHeading = "# Added by Rollcall."
 
 // edit applies changes to the text of a configuration file. It works on lines, because encoding the YAML again would
 // change the layout. A removed setting, and a replaced one that has a comment, stay as comments.

@@ -86,13 +86,19 @@ func (c *Invite) issue(ctx context.Context, node *serve.Flags, wait time.Duratio
 	if err != nil {
 		return err
 	}
+	var offer invitation.Preview
 	for until := time.Now().Add(wait); ; {
-		if _, err = i.Preview(ctx); err == nil || time.Now().After(until) || pause.For(ctx, askEvery) != nil {
+		if offer, err = i.Preview(ctx); err == nil || time.Now().After(until) || pause.For(ctx, askEvery) != nil {
 			break
 		}
 	}
 	if err != nil {
 		talk.say("! The node does not answer invitations at %s yet. Start or restart it with %s first.", ports.Peer, c.Config)
+	}
+	talk.warnOfUnapplied(offer, "Restart this node first, or the new machine gets the old values. The invitation stays valid.")
+	if running := len(offer.Others) + 1; err == nil && node.Expect > running {
+		talk.say("! The setting expect is %d, but the number of running members is %d. A node with that setting serves no clients "+
+			"until enough have joined. To avoid that, lower it in %s and restart the node.", node.Expect, running, c.Config)
 	}
 	talk.say("Open the ports %s (TCP and UDP) and %s (TCP) between the machines, in both directions.", portOf(ports.Gossip), portOf(ports.Peer))
 	talk.say("Then run this on the new machine, with sudo for the packaged service. It works once, until %s.\n"+

@@ -107,6 +107,7 @@ func (j *joining) fetch(i invitation.Invitation) (grant invitation.Grant, err er
 	if j.offer, err = i.Preview(j.ctx); err != nil {
 		return grant, err
 	}
+	j.warnOfUnapplied(j.offer, "This machine gets the old values, so make the same changes here.")
 	j.GossipListen, j.PeerListen = cmp.Or(j.GossipListen, j.node.GossipListen), cmp.Or(j.PeerListen, j.node.PeerListen)
 	j.Address = cmp.Or(j.host(), j.offer.LocalHost)
 	listen, reached, err := j.setPorts(j.draft, j.Address, j.offer.Self.Ports)

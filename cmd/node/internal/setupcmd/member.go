@@ -121,6 +121,13 @@ func restartService(ctx context.Context) error {
 	return nil
 }
 
+// warnOfUnapplied warns if the settings that a member hands over are not those in its file.
+func (d *dialog) warnOfUnapplied(offer invitation.Preview, advice string) {
+	if len(offer.Unapplied) > 0 {
+		d.say("! %s has not applied these changes to its configuration: %s. %s", offer.Self.Name, strings.Join(offer.Unapplied, ", "), advice)
+	}
+}
+
 // adviseOnClients says what clients need to use more than one node.
 func (d *dialog) adviseOnClients(node *serve.Flags) {
 	address := cmp.Or(node.PageURL, node.PublicURL, "their present address")
