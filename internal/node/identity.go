@@ -8,6 +8,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/admin"
 	"rollcall/internal/admin/roster"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/node/vetting"
 	"rollcall/internal/replicated/cookiekeys"
@@ -37,7 +38,22 @@ func (n *Node) openIdentity(c *Config) error {
 	}
 	n.conditions.Watch(n.identity.Conditions)
 	n.conditions.Watch(n.userIDConditions)
+	n.conditions.Watch(n.twinConditions)
 	return nil
+}
+
+// twinConditions reports the members whose data directory has been copied to a second machine that runs too.
+func (n *Node) twinConditions() (results []condition.Result) {
+	g := n.gossip.Load()
+	if g == nil {
+		return nil
+	}
+	for _, pair := range g.Twins() {
+		results = append(results, condition.Part{Check: "members", Subject: pair[0].ID}.Failing(
+			"Stop the one that has the copy, and start it once with --reset-data. Then restart the other.",
+			"The nodes at %s and %s run from copies of one data directory, and only the second takes part.", pair[0].Addr, pair[1].Addr))
+	}
+	return results
 }
 
 // vettedRoster keeps the table from being ready while the node waits for the rows of the cluster that it has found.
