@@ -141,8 +141,8 @@ func (r *restored) print(dir string, m *display.Progress) {
 		m.Printf("! %s", c.Verdict())
 	}
 	if r.Replaced != "" {
-		m.Printf("the previous data is in %s", r.Replaced)
 		m.Printf("This node does not join nodes that still have the previous data. To repair one node of a running cluster, start it with --reset-data instead.")
+		m.Printf("the previous data is in %s", r.Replaced)
 	}
 	if r.Reapplied != nil {
 		r.Reapplied.print(m)
