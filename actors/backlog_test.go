@@ -12,6 +12,7 @@ import (
 	"rollcall/actors/internal/admission"
 	"rollcall/actors/internal/backlog"
 	"rollcall/actors/internal/user"
+	"rollcall/internal/base/online"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -91,11 +92,11 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 				stop := nodes[0].QueueLogins()
 				defer stop()
 				defer time.AfterFunc(queuedFor, stop).Stop()
-				most := presence.DefaultPolicy(Home).Grace + user.MaxLoginWait
+				most := presence.DefaultPolicy(Home).Grace + online.MaxLoginWait
 				kept := min(queuedFor, most)
 				Wait(kept - time.Second)
 				d.NeverSaw(presence.Offline)
-				Wait(min(2*queuedFor+user.LoginQueueMemory, most) - kept + 2*user.LoginWaitStep)
+				Wait(min(2*queuedFor+user.LoginQueueMemory, most) - kept + 2*online.RetryTime)
 				d.Wants(u, presence.Offline, presence.ActOffline)
 			})
 		})
@@ -113,7 +114,7 @@ func TestDeviceStaysOnlineUntilAPostponedLoginIsDue(t *testing.T) {
 		}
 		Wait((31 + 15) * time.Second) // the client may first try the dead gateway
 		d.NeverSaw(presence.Offline)
-		Wait(user.LoginQueueMemory - 15*time.Second + 4*user.LoginWaitStep)
+		Wait(user.LoginQueueMemory - 15*time.Second + 4*online.RetryTime)
 		d.Wants(u, presence.Offline, presence.ActOffline)
 	})
 }
@@ -137,7 +138,7 @@ func TestDeviceStaysOnlineDuringItsBackoff(t *testing.T) {
 			n.Members("n1", "n2")
 			Wait(backoff + user.LoginQueueMemory - 2*time.Second)
 			watcher.NeverSaw(presence.Offline)
-			Wait(3 * user.LoginWaitStep)
+			Wait(3 * online.RetryTime)
 			watcher.Wants(u, presence.Offline, presence.ActOffline)
 		})
 	}
@@ -172,9 +173,9 @@ func TestEachLostConnectionGetsTheWholeLoginWait(t *testing.T) {
 				Wait(20 * time.Second)
 				n.KillNode("n1")
 				n.Members("n2")
-				Wait(grace + user.MaxLoginWait - time.Second)
+				Wait(grace + online.MaxLoginWait - time.Second)
 				watcher.NeverSaw(presence.Offline)
-				Wait(3 * user.LoginWaitStep)
+				Wait(3 * online.RetryTime)
 				watcher.Wants(u, presence.Offline, presence.ActOffline)
 			})
 		})

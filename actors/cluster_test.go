@@ -7,6 +7,7 @@ import (
 
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/interest"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/replicated"
@@ -323,26 +324,27 @@ func TestPartitionDoesNotEndLivingSessions(t *testing.T) {
 	})
 }
 
-// A session that expired although its device is connected is restored by the next renewal.
+// A session that expired although its device is connected is restored by the next digest.
 func TestExpiredSessionOfAConnectedDeviceIsRepublished(t *testing.T) {
 	InNetwork(t, func(t *testing.T, n *Network) {
 		nodes := n.Start(2)
 		u := n.UserOn("n2", "pub")
 		phone := nodes[0].Connect(u, "phone")
 		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		Wait(10 * time.Second) // for the digest that follows a change of members
 		lapse := actors.Publish{Device: "phone", Received: time.Now(), Mutations: []presence.Mutation{{
 			Op: presence.Lease, Key: presence.SessionKey("phone"), Expires: time.Now().Add(time.Second).UnixMilli(),
 		}}}
 		nodes[1].MustPublish(u, lapse)
 		n.Losing(func(_, _ string, e *messages.Envelope) bool {
-			return len(e.Routed) > 0 && e.Routed[0].Type == "rollcall.v1.RenewInFull"
+			return len(e.Routed) > 0 && e.Routed[0].Type == "rollcall.v1.SessionInquiry"
 		})
 		Wait(7 * time.Second)
 		n.Losing(nil)
 		if s := nodes[1].MustRead(Bob, u); s.State.Availability != presence.Offline {
 			t.Fatalf("not ended: %+v", s)
 		}
-		Wait(actors.PingEvery * 6 / 5)
+		Wait(interest.DigestEvery * 5 / 4)
 		if s := nodes[1].MustRead(Bob, u); s.State.Availability != presence.Busy {
 			t.Errorf("the device is there and reads %+v", s)
 		}

@@ -77,7 +77,7 @@ func (s *System) AdmitLogin(ctx context.Context) (greeted func(), err error) {
 }
 
 // ExpectLogin reports that a new connection was refused for being too early, and told to come back after the given time.
-// Until then the owners extend the leases that run out, since the client may be a device whose node was lost.
+// Until then the owners postpone the ends of sessions, since the client may be a device whose node was lost.
 func (s *System) ExpectLogin(after time.Duration) { s.admission.ExpectLogin(after) }
 
 // Attach connects a client to its endpoint, creating the endpoint if necessary. The endpoint first calls

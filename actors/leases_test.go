@@ -6,8 +6,8 @@ import (
 
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
-	"rollcall/actors/internal/user"
 	"rollcall/cluster"
+	"rollcall/internal/base/online"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -36,7 +36,7 @@ func TestLeaseIsExtendedBeforeItsTimerFires(t *testing.T) {
 		},
 		"a hello": func(owner *PeerNode, u presence.UserID) {
 			owner.Connect(u, "phone")
-			Wait(2 * user.MaxLoginWait)
+			Wait(2 * online.MaxLoginWait)
 		},
 		"a handover with the session's end": func(owner *PeerNode, u presence.UserID) {
 			at := time.Now().Add(-time.Second)
@@ -58,7 +58,7 @@ func TestLeaseIsExtendedBeforeItsTimerFires(t *testing.T) {
 				phone.Link.Closed()
 				Wait(presence.DefaultPolicy(Home).Grace + wheel.DefaultTick/3)
 				interfere(nodes[1], u)
-				Wait(user.LoginWaitStep)
+				Wait(online.RetryTime)
 				watcher.NeverSaw(presence.Offline)
 			})
 		})

@@ -90,6 +90,7 @@ type System struct {
 	gateway       *endpoint.Gateway
 	groups        *group.Service
 	interest      *interest.Sync
+	sessions      *interest.Sync
 	users         user.Client
 	tenants       tenant.Client
 	subscriptions subscription.Service
@@ -130,6 +131,7 @@ func New(c Config) (*System, error) {
 		s.node.SetMembers([]topology.Member{c.Self})
 	}
 	s.interest.Start()
+	s.sessions.Start()
 	s.env.Tables.Start()
 	return s, nil
 }
@@ -165,6 +167,7 @@ func (s *System) startActors(c Config) {
 	s.subscriptions = subscription.Service{Env: e, Writes: s.writes}
 	s.gateway = endpoint.NewGateway(endpoint.Config{
 		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(),
+		CompareSessions: func() { s.sessions.CompareSoon() },
 	})
 	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: func() group.Limits { return group.LimitsFor(machine.Memory()) }})
 	s.owner = user.NewOwner(user.Config{
@@ -172,6 +175,7 @@ func (s *System) startActors(c Config) {
 		KeepsHistory: s.data.History.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },
 	})
 	s.interest = interest.NewSync(e, interest.Gateway{Sums: s.gateway.Sums(), Busy: s.gateway.Reregistering, Reregister: s.reregister})
+	s.sessions = interest.NewSync(e, interest.Gateway{Sums: s.gateway.SessionSums(), Sessions: true, Reregister: s.gateway.Restate})
 	cluster.Handle(s.node, s.onServing)
 	cluster.Handle(s.node, s.admission.OnBarrier)
 	cluster.Handle(s.node, s.subscriptions.OnRelease)
@@ -181,6 +185,7 @@ func (s *System) startActors(c Config) {
 			c.Replicator.MarkAllOutOfSync()
 		}
 		s.env.Tables.Restart()
+		s.sessions.CompareSoon()
 		e.Metrics.Stalls.Inc()
 	})
 }
@@ -190,6 +195,7 @@ func (s *System) startActors(c Config) {
 func (s *System) Close() {
 	s.closing.Do(func() {
 		s.interest.Close()
+		s.sessions.Close()
 		s.env.Tables.Close()
 		s.env.Stalls.Close()
 		s.groups.Close()
@@ -234,6 +240,7 @@ func (s *System) onServing(_ string, m *messages.Serving, _ func(proto.Message))
 // registrations.
 func (s *System) reregister(shards shard.Set) {
 	s.owner.NoteMoved(shards)
+	s.sessions.CompareSoon()
 	s.gateway.Reregister(shards)
 	s.groups.Rooms().Resync(shards)
 }

@@ -19,7 +19,7 @@ import (
 const (
 	// RequestTimeout bounds a request whose context has no deadline.
 	RequestTimeout = env.RequestTimeout
-	// LeaseTime is how long a device's session outlives its last sign of life.
+	// LeaseTime is how long a session that no gateway holds outlives its last sign of life.
 	LeaseTime = env.LeaseTime
 	// MaxSubscriptions is the largest number of webhook subscriptions of one user or application.
 	MaxSubscriptions = user.MaxSubscriptions

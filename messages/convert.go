@@ -39,7 +39,7 @@ func FromElement(e presence.Element) *Element {
 	case presence.Session:
 		m.Value = &Element_Session{&Session{
 			Availability: uint32(v.Availability), Activity: uint32(v.Activity), Device: uint32(v.Device),
-			App: v.App, Leased: v.Leased, LastActive: v.LastActive, Application: v.Application,
+			App: v.App, Leased: v.Leased, LastActive: v.LastActive, Application: v.Application, Statement: FromStatement(v.Statement),
 		}}
 	case presence.Preferred:
 		m.Value = &Element_Preferred{fromPreferred(v)}
@@ -111,8 +111,21 @@ func toSession(s *Session) presence.Session {
 	return presence.Session{
 		Availability: presence.Availability(s.GetAvailability()), Activity: presence.Activity(s.GetActivity()),
 		Device: presence.Device(s.GetDevice()), App: s.GetApp(), Leased: s.GetLeased(), LastActive: s.GetLastActive(),
-		Application: s.GetApplication(),
+		Application: s.GetApplication(), Statement: ToStatement(s.GetStatement()),
 	}
+}
+
+// FromStatement converts s to a message. It returns nil for the zero statement.
+func FromStatement(s presence.Statement) *Statement {
+	if s == (presence.Statement{}) {
+		return nil
+	}
+	return &Statement{Gateway: s.Gateway, Opened: s.Opened, At: s.At, Until: s.Until, Cause: uint32(s.Cause)}
+}
+
+// ToStatement is the inverse of FromStatement.
+func ToStatement(m *Statement) presence.Statement {
+	return presence.Statement{Gateway: m.GetGateway(), Opened: m.GetOpened(), At: m.GetAt(), Until: m.GetUntil(), Cause: uint8(m.GetCause())}
 }
 
 // FromNote converts n to a message. It returns nil for the zero note.

@@ -236,9 +236,10 @@ type Publish struct {
 	Again         bool                   `protobuf:"varint,7,opt,name=again,proto3" json:"again,omitempty"`       // a repetition; it applies only if the device has no session, or one older than stamp
 	Stamp         uint64                 `protobuf:"fixed64,8,opt,name=stamp,proto3" json:"stamp,omitempty"`      // stamp of the session that the device's endpoint knows to be stored; 0 if none
 	StampNode     uint64                 `protobuf:"fixed64,9,opt,name=stamp_node,json=stampNode,proto3" json:"stamp_node,omitempty"`
-	Trace         string                 `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"`     // W3C traceparent; empty if not traced
-	Write         *WriteStamp            `protobuf:"bytes,11,opt,name=write,proto3" json:"write,omitempty"`     // not set for the renewal of a lease
-	Ending        uint32                 `protobuf:"varint,210,opt,name=ending,proto3" json:"ending,omitempty"` // why the device is absent, as an ending.Cause; 0 if it is present or the cause is unknown
+	Trace         string                 `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"`         // W3C traceparent; empty if not traced
+	Write         *WriteStamp            `protobuf:"bytes,11,opt,name=write,proto3" json:"write,omitempty"`         // not set for the renewal of a lease
+	Statement     *Statement             `protobuf:"bytes,12,opt,name=statement,proto3" json:"statement,omitempty"` // of the device's gateway, from protocol 11 on
+	Ending        uint32                 `protobuf:"varint,210,opt,name=ending,proto3" json:"ending,omitempty"`     // why the device is absent, as an ending.Cause; 0 if it is present or the cause is unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +351,13 @@ func (x *Publish) GetWrite() *WriteStamp {
 	return nil
 }
 
+func (x *Publish) GetStatement() *Statement {
+	if x != nil {
+		return x.Statement
+	}
+	return nil
+}
+
 func (x *Publish) GetEnding() uint32 {
 	if x != nil {
 		return x.Ending
@@ -365,6 +373,8 @@ type Published struct {
 	Copies        uint32                 `protobuf:"varint,4,opt,name=copies,proto3" json:"copies,omitempty"` // number of nodes that had stored the write at the time of the answer; 0 if nothing had to be stored
 	Stamp         uint64                 `protobuf:"fixed64,5,opt,name=stamp,proto3" json:"stamp,omitempty"`  // stamp of the device's session, for its endpoint
 	StampNode     uint64                 `protobuf:"fixed64,6,opt,name=stamp_node,json=stampNode,proto3" json:"stamp_node,omitempty"`
+	Session       *Element               `protobuf:"bytes,7,opt,name=session,proto3" json:"session,omitempty"`                       // the device's session, if a statement has named no stamp
+	SignedOut     bool                   `protobuf:"varint,8,opt,name=signed_out,json=signedOut,proto3" json:"signed_out,omitempty"` // a repetition was ignored, because the client has cleared the session since
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -439,6 +449,20 @@ func (x *Published) GetStampNode() uint64 {
 		return x.StampNode
 	}
 	return 0
+}
+
+func (x *Published) GetSession() *Element {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+func (x *Published) GetSignedOut() bool {
+	if x != nil {
+		return x.SignedOut
+	}
+	return false
 }
 
 // Read requests a user's presence as a viewer may see it. The user can see all of their own.
@@ -2631,6 +2655,7 @@ type InterestDigest struct {
 	Gateway       string                 `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`    // node#incarnation
 	Shards        []byte                 `protobuf:"bytes,2,opt,name=shards,proto3" json:"shards,omitempty"`      // bitmap of 4,096 shards
 	Sums          []uint64               `protobuf:"fixed64,3,rep,packed,name=sums,proto3" json:"sums,omitempty"` // one for each shard in the bitmap, in order
+	Sessions      bool                   `protobuf:"varint,4,opt,name=sessions,proto3" json:"sessions,omitempty"` // the sums are over the devices' sessions instead; from protocol 11 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2684,6 +2709,13 @@ func (x *InterestDigest) GetSums() []uint64 {
 		return x.Sums
 	}
 	return nil
+}
+
+func (x *InterestDigest) GetSessions() bool {
+	if x != nil {
+		return x.Sessions
+	}
+	return false
 }
 
 // InterestDiff answers InterestDigest with the shards for which the owner's checksum differs.
@@ -2751,8 +2783,9 @@ func (x *InterestDiff) GetUnsettled() bool {
 // ones.
 type InterestReset struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Gateway       string                 `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"` // node#incarnation
-	Shards        []byte                 `protobuf:"bytes,2,opt,name=shards,proto3" json:"shards,omitempty"`   // bitmap of 4,096 shards
+	Gateway       string                 `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`    // node#incarnation
+	Shards        []byte                 `protobuf:"bytes,2,opt,name=shards,proto3" json:"shards,omitempty"`      // bitmap of 4,096 shards
+	Sessions      bool                   `protobuf:"varint,3,opt,name=sessions,proto3" json:"sessions,omitempty"` // the owner is to ask about the gateway's sessions instead
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2799,6 +2832,13 @@ func (x *InterestReset) GetShards() []byte {
 		return x.Shards
 	}
 	return nil
+}
+
+func (x *InterestReset) GetSessions() bool {
+	if x != nil {
+		return x.Sessions
+	}
+	return false
 }
 
 // PolicyDigest holds a checksum of the policies that a node knows. The answer is Policies.
@@ -3808,7 +3848,7 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"must_exist\x18\x03 \x01(\bR\tmustExist\x12\x16\n" +
 	"\x06repeat\x18\x04 \x01(\bR\x06repeat\x12#\n" +
-	"\rends_with_day\x18\xb4\x01 \x01(\bR\vendsWithDay\"\xe1\x02\n" +
+	"\rends_with_day\x18\xb4\x01 \x01(\bR\vendsWithDay\"\x97\x03\n" +
 	"\aPublish\x123\n" +
 	"\tmutations\x18\x01 \x03(\v2\x15.rollcall.v1.MutationR\tmutations\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -3822,8 +3862,9 @@ const file_node_proto_rawDesc = "" +
 	"stamp_node\x18\t \x01(\x06R\tstampNode\x12\x14\n" +
 	"\x05trace\x18\n" +
 	" \x01(\tR\x05trace\x12-\n" +
-	"\x05write\x18\v \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12\x17\n" +
-	"\x06ending\x18\xd2\x01 \x01(\rR\x06ending\"\xc7\x01\n" +
+	"\x05write\x18\v \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x124\n" +
+	"\tstatement\x18\f \x01(\v2\x16.rollcall.v1.StatementR\tstatement\x12\x17\n" +
+	"\x06ending\x18\xd2\x01 \x01(\rR\x06ending\"\x96\x02\n" +
 	"\tPublished\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12(\n" +
@@ -3831,7 +3872,10 @@ const file_node_proto_rawDesc = "" +
 	"\x06copies\x18\x04 \x01(\rR\x06copies\x12\x14\n" +
 	"\x05stamp\x18\x05 \x01(\x06R\x05stamp\x12\x1d\n" +
 	"\n" +
-	"stamp_node\x18\x06 \x01(\x06R\tstampNode\"H\n" +
+	"stamp_node\x18\x06 \x01(\x06R\tstampNode\x12.\n" +
+	"\asession\x18\a \x01(\v2\x14.rollcall.v1.ElementR\asession\x12\x1d\n" +
+	"\n" +
+	"signed_out\x18\b \x01(\bR\tsignedOut\"H\n" +
 	"\x04Read\x12)\n" +
 	"\x06viewer\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x06viewer\x12\x15\n" +
 	"\x05times\x18\x8c\x01 \x01(\bR\x05times\"\x97\x02\n" +
@@ -4007,18 +4051,20 @@ const file_node_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x1e\n" +
 	"\n" +
 	"registered\x18\x02 \x01(\bR\n" +
-	"registered\"Z\n" +
+	"registered\"v\n" +
 	"\x0eInterestDigest\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\fR\x06shards\x12\x16\n" +
-	"\x04sums\x18\x03 \x03(\x06B\x02\x10\x01R\x04sums\"\\\n" +
+	"\x04sums\x18\x03 \x03(\x06B\x02\x10\x01R\x04sums\x12\x1a\n" +
+	"\bsessions\x18\x04 \x01(\bR\bsessions\"\\\n" +
 	"\fInterestDiff\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\fR\x06shards\x12\x16\n" +
 	"\x04sums\x18\x02 \x03(\x06B\x02\x10\x01R\x04sums\x12\x1c\n" +
-	"\tunsettled\x18\x03 \x01(\bR\tunsettled\"A\n" +
+	"\tunsettled\x18\x03 \x01(\bR\tunsettled\"]\n" +
 	"\rInterestReset\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
-	"\x06shards\x18\x02 \x01(\fR\x06shards\"6\n" +
+	"\x06shards\x18\x02 \x01(\fR\x06shards\x12\x1a\n" +
+	"\bsessions\x18\x03 \x01(\bR\bsessions\"6\n" +
 	"\fPolicyDigest\x12\x10\n" +
 	"\x03sum\x18\x01 \x01(\x06R\x03sum\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\"\xda\x01\n" +
@@ -4169,76 +4215,79 @@ var file_node_proto_goTypes = []any{
 	nil,                         // 55: rollcall.v1.Adopt.ReportedEntry
 	(*Element)(nil),             // 56: rollcall.v1.Element
 	(*WriteStamp)(nil),          // 57: rollcall.v1.WriteStamp
-	(*State)(nil),               // 58: rollcall.v1.State
-	(*User)(nil),                // 59: rollcall.v1.User
-	(*UserRun)(nil),             // 60: rollcall.v1.UserRun
-	(*Policy)(nil),              // 61: rollcall.v1.Policy
-	(*Ending)(nil),              // 62: rollcall.v1.Ending
+	(*Statement)(nil),           // 58: rollcall.v1.Statement
+	(*State)(nil),               // 59: rollcall.v1.State
+	(*User)(nil),                // 60: rollcall.v1.User
+	(*UserRun)(nil),             // 61: rollcall.v1.UserRun
+	(*Policy)(nil),              // 62: rollcall.v1.Policy
+	(*Ending)(nil),              // 63: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
 	56, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
 	57, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 3: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	58, // 4: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	59, // 5: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
-	1,  // 6: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	59, // 7: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	58, // 8: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	60, // 9: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	60, // 10: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	57, // 11: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 12: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	60, // 13: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	60, // 14: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	56, // 15: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	57, // 16: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	57, // 17: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 18: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	56, // 19: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	59, // 20: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	59, // 21: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	59, // 22: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
-	16, // 23: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	59, // 24: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
-	1,  // 25: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	60, // 26: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	61, // 27: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	57, // 28: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 29: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	61, // 30: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	59, // 31: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
-	24, // 32: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
-	23, // 33: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
-	24, // 34: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	56, // 35: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	58, // 36: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
-	34, // 37: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
-	14, // 38: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
-	62, // 39: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
-	55, // 40: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
-	1,  // 41: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	61, // 42: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
-	1,  // 43: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	59, // 44: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	60, // 45: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	60, // 46: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	57, // 47: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 48: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	59, // 49: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	59, // 50: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
-	3,  // 51: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	59, // 52: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
-	0,  // 53: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	52, // 54: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
-	59, // 55: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
-	59, // 56: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
-	59, // 57: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	58, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
+	1,  // 4: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
+	59, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	56, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
+	60, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	1,  // 8: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
+	60, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	59, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	61, // 11: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	61, // 12: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	57, // 13: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 14: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
+	61, // 15: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	61, // 16: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	56, // 17: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	57, // 18: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	57, // 19: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 20: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
+	56, // 21: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	60, // 22: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	60, // 23: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	60, // 24: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	16, // 25: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
+	60, // 26: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	1,  // 27: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
+	61, // 28: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	62, // 29: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	57, // 30: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 31: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
+	62, // 32: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	60, // 33: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	24, // 34: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
+	23, // 35: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
+	24, // 36: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
+	56, // 37: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	59, // 38: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	34, // 39: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
+	14, // 40: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
+	63, // 41: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	55, // 42: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
+	1,  // 43: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	62, // 44: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	1,  // 45: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
+	60, // 46: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	61, // 47: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	61, // 48: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	57, // 49: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 50: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	60, // 51: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	60, // 52: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 53: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	60, // 54: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 55: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	52, // 56: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
+	60, // 57: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
+	60, // 58: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
+	60, // 59: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }

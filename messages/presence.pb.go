@@ -413,6 +413,7 @@ type Session struct {
 	Leased        bool                   `protobuf:"varint,5,opt,name=leased,proto3" json:"leased,omitempty"`
 	LastActive    int64                  `protobuf:"varint,6,opt,name=last_active,json=lastActive,proto3" json:"last_active,omitempty"` // Unix ms
 	Application   uint32                 `protobuf:"fixed32,7,opt,name=application,proto3" json:"application,omitempty"`                // hash of the owning application's client id; 0 for a client, or if unknown
+	Statement     *Statement             `protobuf:"bytes,8,opt,name=statement,proto3" json:"statement,omitempty"`                      // only of a leased session; release 1.0.0 and earlier drop it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -496,6 +497,90 @@ func (x *Session) GetApplication() uint32 {
 	return 0
 }
 
+func (x *Session) GetStatement() *Statement {
+	if x != nil {
+		return x.Statement
+	}
+	return nil
+}
+
+// Statement is a gateway's word on whether a device is connected to it. Its times are the cluster's.
+type Statement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Gateway       string                 `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"` // node#incarnation
+	Opened        int64                  `protobuf:"varint,2,opt,name=opened,proto3" json:"opened,omitempty"`  // start of the connection, in Unix ms
+	At            int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`          // Unix µs
+	Until         int64                  `protobuf:"varint,4,opt,name=until,proto3" json:"until,omitempty"`    // the end of the grace of a device that has left, in Unix ms; 0 while it is here
+	Cause         uint32                 `protobuf:"varint,5,opt,name=cause,proto3" json:"cause,omitempty"`    // an endcause.Cause
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Statement) Reset() {
+	*x = Statement{}
+	mi := &file_presence_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Statement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Statement) ProtoMessage() {}
+
+func (x *Statement) ProtoReflect() protoreflect.Message {
+	mi := &file_presence_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Statement.ProtoReflect.Descriptor instead.
+func (*Statement) Descriptor() ([]byte, []int) {
+	return file_presence_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Statement) GetGateway() string {
+	if x != nil {
+		return x.Gateway
+	}
+	return ""
+}
+
+func (x *Statement) GetOpened() int64 {
+	if x != nil {
+		return x.Opened
+	}
+	return 0
+}
+
+func (x *Statement) GetAt() int64 {
+	if x != nil {
+		return x.At
+	}
+	return 0
+}
+
+func (x *Statement) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *Statement) GetCause() uint32 {
+	if x != nil {
+		return x.Cause
+	}
+	return 0
+}
+
 type Preferred struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Availability  uint32                 `protobuf:"varint,1,opt,name=availability,proto3" json:"availability,omitempty"`
@@ -508,7 +593,7 @@ type Preferred struct {
 
 func (x *Preferred) Reset() {
 	*x = Preferred{}
-	mi := &file_presence_proto_msgTypes[5]
+	mi := &file_presence_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -520,7 +605,7 @@ func (x *Preferred) String() string {
 func (*Preferred) ProtoMessage() {}
 
 func (x *Preferred) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[5]
+	mi := &file_presence_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -533,7 +618,7 @@ func (x *Preferred) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preferred.ProtoReflect.Descriptor instead.
 func (*Preferred) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{5}
+	return file_presence_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Preferred) GetAvailability() uint32 {
@@ -576,7 +661,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_presence_proto_msgTypes[6]
+	mi := &file_presence_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +673,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[6]
+	mi := &file_presence_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +686,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{6}
+	return file_presence_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Note) GetContent() string {
@@ -641,7 +726,7 @@ type Calendar struct {
 
 func (x *Calendar) Reset() {
 	*x = Calendar{}
-	mi := &file_presence_proto_msgTypes[7]
+	mi := &file_presence_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -653,7 +738,7 @@ func (x *Calendar) String() string {
 func (*Calendar) ProtoMessage() {}
 
 func (x *Calendar) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[7]
+	mi := &file_presence_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -666,7 +751,7 @@ func (x *Calendar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Calendar.ProtoReflect.Descriptor instead.
 func (*Calendar) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{7}
+	return file_presence_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Calendar) GetEntries() []*CalendarEntry {
@@ -689,7 +774,7 @@ type CalendarEntry struct {
 
 func (x *CalendarEntry) Reset() {
 	*x = CalendarEntry{}
-	mi := &file_presence_proto_msgTypes[8]
+	mi := &file_presence_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -701,7 +786,7 @@ func (x *CalendarEntry) String() string {
 func (*CalendarEntry) ProtoMessage() {}
 
 func (x *CalendarEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[8]
+	mi := &file_presence_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -714,7 +799,7 @@ func (x *CalendarEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CalendarEntry.ProtoReflect.Descriptor instead.
 func (*CalendarEntry) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{8}
+	return file_presence_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CalendarEntry) GetKind() uint32 {
@@ -763,7 +848,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_presence_proto_msgTypes[9]
+	mi := &file_presence_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -775,7 +860,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[9]
+	mi := &file_presence_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -788,7 +873,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{9}
+	return file_presence_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Call) GetParties() uint32 {
@@ -822,7 +907,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_presence_proto_msgTypes[10]
+	mi := &file_presence_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +919,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[10]
+	mi := &file_presence_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +932,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{10}
+	return file_presence_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Location) GetType() uint32 {
@@ -876,7 +961,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_presence_proto_msgTypes[11]
+	mi := &file_presence_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +973,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[11]
+	mi := &file_presence_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +986,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{11}
+	return file_presence_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Block) GetPlan() *Plan {
@@ -935,7 +1020,7 @@ type KeyedCalendar struct {
 
 func (x *KeyedCalendar) Reset() {
 	*x = KeyedCalendar{}
-	mi := &file_presence_proto_msgTypes[12]
+	mi := &file_presence_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -947,7 +1032,7 @@ func (x *KeyedCalendar) String() string {
 func (*KeyedCalendar) ProtoMessage() {}
 
 func (x *KeyedCalendar) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[12]
+	mi := &file_presence_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -960,7 +1045,7 @@ func (x *KeyedCalendar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedCalendar.ProtoReflect.Descriptor instead.
 func (*KeyedCalendar) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{12}
+	return file_presence_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeyedCalendar) GetEntries() []*CalendarEntry {
@@ -988,7 +1073,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_presence_proto_msgTypes[13]
+	mi := &file_presence_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1085,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[13]
+	mi := &file_presence_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1098,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{13}
+	return file_presence_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Plan) GetStart() int64 {
@@ -1048,7 +1133,7 @@ type WorkingHours struct {
 
 func (x *WorkingHours) Reset() {
 	*x = WorkingHours{}
-	mi := &file_presence_proto_msgTypes[14]
+	mi := &file_presence_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1145,7 @@ func (x *WorkingHours) String() string {
 func (*WorkingHours) ProtoMessage() {}
 
 func (x *WorkingHours) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[14]
+	mi := &file_presence_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1158,7 @@ func (x *WorkingHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkingHours.ProtoReflect.Descriptor instead.
 func (*WorkingHours) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{14}
+	return file_presence_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WorkingHours) GetZone() string {
@@ -1109,7 +1194,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_presence_proto_msgTypes[15]
+	mi := &file_presence_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1206,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[15]
+	mi := &file_presence_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1219,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{15}
+	return file_presence_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Shift) GetDay() uint32 {
@@ -1175,7 +1260,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_presence_proto_msgTypes[16]
+	mi := &file_presence_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1272,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[16]
+	mi := &file_presence_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1285,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{16}
+	return file_presence_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Watch) GetTargets() []*UserRun {
@@ -1237,7 +1322,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_presence_proto_msgTypes[17]
+	mi := &file_presence_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1334,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[17]
+	mi := &file_presence_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1347,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{17}
+	return file_presence_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Subscription) GetResource() string {
@@ -1368,7 +1453,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_presence_proto_msgTypes[18]
+	mi := &file_presence_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1380,7 +1465,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[18]
+	mi := &file_presence_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1393,7 +1478,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{18}
+	return file_presence_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *State) GetAvailability() uint32 {
@@ -1530,7 +1615,7 @@ type Stored struct {
 
 func (x *Stored) Reset() {
 	*x = Stored{}
-	mi := &file_presence_proto_msgTypes[19]
+	mi := &file_presence_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1627,7 @@ func (x *Stored) String() string {
 func (*Stored) ProtoMessage() {}
 
 func (x *Stored) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[19]
+	mi := &file_presence_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1640,7 @@ func (x *Stored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stored.ProtoReflect.Descriptor instead.
 func (*Stored) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{19}
+	return file_presence_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Stored) GetElements() []*Element {
@@ -1605,7 +1690,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_presence_proto_msgTypes[20]
+	mi := &file_presence_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1702,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[20]
+	mi := &file_presence_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1715,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{20}
+	return file_presence_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Change) GetUser() *User {
@@ -1678,7 +1763,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_presence_proto_msgTypes[21]
+	mi := &file_presence_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1775,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[21]
+	mi := &file_presence_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1788,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{21}
+	return file_presence_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Policy) GetTenant() []byte {
@@ -1831,7 +1916,7 @@ type Ending struct {
 
 func (x *Ending) Reset() {
 	*x = Ending{}
-	mi := &file_presence_proto_msgTypes[22]
+	mi := &file_presence_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1928,7 @@ func (x *Ending) String() string {
 func (*Ending) ProtoMessage() {}
 
 func (x *Ending) ProtoReflect() protoreflect.Message {
-	mi := &file_presence_proto_msgTypes[22]
+	mi := &file_presence_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1941,7 @@ func (x *Ending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ending.ProtoReflect.Descriptor instead.
 func (*Ending) Descriptor() ([]byte, []int) {
-	return file_presence_proto_rawDescGZIP(), []int{22}
+	return file_presence_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Ending) GetEndpoint() string {
@@ -1917,7 +2002,7 @@ const file_presence_proto_rawDesc = "" +
 	"\blocation\x18\x0f \x01(\v2\x15.rollcall.v1.LocationH\x00R\blocation\x12*\n" +
 	"\x05block\x18\x10 \x01(\v2\x12.rollcall.v1.BlockH\x00R\x05block\x12*\n" +
 	"\x05watch\x18\x11 \x01(\v2\x12.rollcall.v1.WatchH\x00R\x05watchB\a\n" +
-	"\x05value\"\xce\x01\n" +
+	"\x05value\"\x84\x02\n" +
 	"\aSession\x12\"\n" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x16\n" +
@@ -1926,7 +2011,14 @@ const file_presence_proto_rawDesc = "" +
 	"\x06leased\x18\x05 \x01(\bR\x06leased\x12\x1f\n" +
 	"\vlast_active\x18\x06 \x01(\x03R\n" +
 	"lastActive\x12 \n" +
-	"\vapplication\x18\a \x01(\aR\vapplication\"\x8f\x01\n" +
+	"\vapplication\x18\a \x01(\aR\vapplication\x124\n" +
+	"\tstatement\x18\b \x01(\v2\x16.rollcall.v1.StatementR\tstatement\"y\n" +
+	"\tStatement\x12\x18\n" +
+	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
+	"\x06opened\x18\x02 \x01(\x03R\x06opened\x12\x0e\n" +
+	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x14\n" +
+	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\rR\x05cause\"\x8f\x01\n" +
 	"\tPreferred\x12\"\n" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x1a\n" +
@@ -2062,61 +2154,63 @@ func file_presence_proto_rawDescGZIP() []byte {
 	return file_presence_proto_rawDescData
 }
 
-var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_presence_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_presence_proto_goTypes = []any{
 	(*WriteStamp)(nil),    // 0: rollcall.v1.WriteStamp
 	(*User)(nil),          // 1: rollcall.v1.User
 	(*UserRun)(nil),       // 2: rollcall.v1.UserRun
 	(*Element)(nil),       // 3: rollcall.v1.Element
 	(*Session)(nil),       // 4: rollcall.v1.Session
-	(*Preferred)(nil),     // 5: rollcall.v1.Preferred
-	(*Note)(nil),          // 6: rollcall.v1.Note
-	(*Calendar)(nil),      // 7: rollcall.v1.Calendar
-	(*CalendarEntry)(nil), // 8: rollcall.v1.CalendarEntry
-	(*Call)(nil),          // 9: rollcall.v1.Call
-	(*Location)(nil),      // 10: rollcall.v1.Location
-	(*Block)(nil),         // 11: rollcall.v1.Block
-	(*KeyedCalendar)(nil), // 12: rollcall.v1.KeyedCalendar
-	(*Plan)(nil),          // 13: rollcall.v1.Plan
-	(*WorkingHours)(nil),  // 14: rollcall.v1.WorkingHours
-	(*Shift)(nil),         // 15: rollcall.v1.Shift
-	(*Watch)(nil),         // 16: rollcall.v1.Watch
-	(*Subscription)(nil),  // 17: rollcall.v1.Subscription
-	(*State)(nil),         // 18: rollcall.v1.State
-	(*Stored)(nil),        // 19: rollcall.v1.Stored
-	(*Change)(nil),        // 20: rollcall.v1.Change
-	(*Policy)(nil),        // 21: rollcall.v1.Policy
-	(*Ending)(nil),        // 22: rollcall.v1.Ending
+	(*Statement)(nil),     // 5: rollcall.v1.Statement
+	(*Preferred)(nil),     // 6: rollcall.v1.Preferred
+	(*Note)(nil),          // 7: rollcall.v1.Note
+	(*Calendar)(nil),      // 8: rollcall.v1.Calendar
+	(*CalendarEntry)(nil), // 9: rollcall.v1.CalendarEntry
+	(*Call)(nil),          // 10: rollcall.v1.Call
+	(*Location)(nil),      // 11: rollcall.v1.Location
+	(*Block)(nil),         // 12: rollcall.v1.Block
+	(*KeyedCalendar)(nil), // 13: rollcall.v1.KeyedCalendar
+	(*Plan)(nil),          // 14: rollcall.v1.Plan
+	(*WorkingHours)(nil),  // 15: rollcall.v1.WorkingHours
+	(*Shift)(nil),         // 16: rollcall.v1.Shift
+	(*Watch)(nil),         // 17: rollcall.v1.Watch
+	(*Subscription)(nil),  // 18: rollcall.v1.Subscription
+	(*State)(nil),         // 19: rollcall.v1.State
+	(*Stored)(nil),        // 20: rollcall.v1.Stored
+	(*Change)(nil),        // 21: rollcall.v1.Change
+	(*Policy)(nil),        // 22: rollcall.v1.Policy
+	(*Ending)(nil),        // 23: rollcall.v1.Ending
 }
 var file_presence_proto_depIdxs = []int32{
 	4,  // 0: rollcall.v1.Element.session:type_name -> rollcall.v1.Session
-	5,  // 1: rollcall.v1.Element.preferred:type_name -> rollcall.v1.Preferred
-	6,  // 2: rollcall.v1.Element.note:type_name -> rollcall.v1.Note
-	7,  // 3: rollcall.v1.Element.calendar:type_name -> rollcall.v1.Calendar
-	9,  // 4: rollcall.v1.Element.call:type_name -> rollcall.v1.Call
-	10, // 5: rollcall.v1.Element.location:type_name -> rollcall.v1.Location
-	11, // 6: rollcall.v1.Element.block:type_name -> rollcall.v1.Block
-	16, // 7: rollcall.v1.Element.watch:type_name -> rollcall.v1.Watch
-	8,  // 8: rollcall.v1.Calendar.entries:type_name -> rollcall.v1.CalendarEntry
-	13, // 9: rollcall.v1.Block.plan:type_name -> rollcall.v1.Plan
-	14, // 10: rollcall.v1.Block.working_hours:type_name -> rollcall.v1.WorkingHours
-	12, // 11: rollcall.v1.Block.calendar:type_name -> rollcall.v1.KeyedCalendar
-	8,  // 12: rollcall.v1.KeyedCalendar.entries:type_name -> rollcall.v1.CalendarEntry
-	5,  // 13: rollcall.v1.Plan.status:type_name -> rollcall.v1.Preferred
-	15, // 14: rollcall.v1.WorkingHours.shifts:type_name -> rollcall.v1.Shift
-	2,  // 15: rollcall.v1.Watch.targets:type_name -> rollcall.v1.UserRun
-	17, // 16: rollcall.v1.Watch.subscription:type_name -> rollcall.v1.Subscription
-	6,  // 17: rollcall.v1.State.note:type_name -> rollcall.v1.Note
-	10, // 18: rollcall.v1.State.location:type_name -> rollcall.v1.Location
-	3,  // 19: rollcall.v1.Stored.elements:type_name -> rollcall.v1.Element
-	18, // 20: rollcall.v1.Stored.state:type_name -> rollcall.v1.State
-	1,  // 21: rollcall.v1.Change.user:type_name -> rollcall.v1.User
-	18, // 22: rollcall.v1.Change.state:type_name -> rollcall.v1.State
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	6,  // 1: rollcall.v1.Element.preferred:type_name -> rollcall.v1.Preferred
+	7,  // 2: rollcall.v1.Element.note:type_name -> rollcall.v1.Note
+	8,  // 3: rollcall.v1.Element.calendar:type_name -> rollcall.v1.Calendar
+	10, // 4: rollcall.v1.Element.call:type_name -> rollcall.v1.Call
+	11, // 5: rollcall.v1.Element.location:type_name -> rollcall.v1.Location
+	12, // 6: rollcall.v1.Element.block:type_name -> rollcall.v1.Block
+	17, // 7: rollcall.v1.Element.watch:type_name -> rollcall.v1.Watch
+	5,  // 8: rollcall.v1.Session.statement:type_name -> rollcall.v1.Statement
+	9,  // 9: rollcall.v1.Calendar.entries:type_name -> rollcall.v1.CalendarEntry
+	14, // 10: rollcall.v1.Block.plan:type_name -> rollcall.v1.Plan
+	15, // 11: rollcall.v1.Block.working_hours:type_name -> rollcall.v1.WorkingHours
+	13, // 12: rollcall.v1.Block.calendar:type_name -> rollcall.v1.KeyedCalendar
+	9,  // 13: rollcall.v1.KeyedCalendar.entries:type_name -> rollcall.v1.CalendarEntry
+	6,  // 14: rollcall.v1.Plan.status:type_name -> rollcall.v1.Preferred
+	16, // 15: rollcall.v1.WorkingHours.shifts:type_name -> rollcall.v1.Shift
+	2,  // 16: rollcall.v1.Watch.targets:type_name -> rollcall.v1.UserRun
+	18, // 17: rollcall.v1.Watch.subscription:type_name -> rollcall.v1.Subscription
+	7,  // 18: rollcall.v1.State.note:type_name -> rollcall.v1.Note
+	11, // 19: rollcall.v1.State.location:type_name -> rollcall.v1.Location
+	3,  // 20: rollcall.v1.Stored.elements:type_name -> rollcall.v1.Element
+	19, // 21: rollcall.v1.Stored.state:type_name -> rollcall.v1.State
+	1,  // 22: rollcall.v1.Change.user:type_name -> rollcall.v1.User
+	19, // 23: rollcall.v1.Change.state:type_name -> rollcall.v1.State
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_presence_proto_init() }
@@ -2134,14 +2228,14 @@ func file_presence_proto_init() {
 		(*Element_Block)(nil),
 		(*Element_Watch)(nil),
 	}
-	file_presence_proto_msgTypes[21].OneofWrappers = []any{}
+	file_presence_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_presence_proto_rawDesc), len(file_presence_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

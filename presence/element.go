@@ -99,10 +99,12 @@ type Session struct {
 	Activity     Activity
 	Device       Device
 	App          bool   // kept by an application, not by one of the user's clients
-	Leased       bool   // tied to an endpoint, which renews the expiry
+	Leased       bool   // tied to an endpoint, which keeps it alive
 	Application  uint32 // the owner of an app session (see [Application]); 0 for a client, or if unknown
 	LastActive   int64  // Unix milliseconds; Apply treats 0 as now
 	Known        int64  // the last activity that the device reported, if GraceActivity has raised LastActive; else 0; not stored
+
+	Statement Statement // decides how long a leased session counts; only a node sets it
 }
 
 // Preferred is the presence that the user has chosen. It overrides sessions, calls and the calendar, but by default is
@@ -414,6 +416,7 @@ func compareSessions(a, b Session) int {
 		compareBool(a.App, b.App),
 		compareBool(a.Leased, b.Leased),
 		cmp.Compare(a.Application, b.Application),
+		a.Statement.Compare(b.Statement),
 	)
 }
 

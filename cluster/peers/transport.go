@@ -20,13 +20,13 @@ import (
 
 // Protocol is the version of the protocol between nodes that this node speaks and announces. Version 3 added
 // subscriptions, 4 surveys, 5 stamped writes, 6 forwarded requests for endpoints and tickets, 7 links and slow disks,
-// 8 the directory and API keys, 9 the replicated table and batches of renewals, and 10 the cluster's identity and
-// confirmed drains.
+// 8 the directory and API keys, 9 the replicated table and batches of renewals, 10 the cluster's identity and
+// confirmed drains, and 11 the gateways' statements about devices.
 //
 // This node reads every version from Oldest up, and skips the additions of newer ones. Raising Oldest shuts earlier
 // releases out of the cluster.
 const (
-	Protocol = 10
+	Protocol = 11
 	Oldest   = 2
 )
 

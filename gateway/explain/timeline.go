@@ -9,6 +9,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/internal/base/endcause"
 	"rollcall/internal/base/policysetting"
+	"rollcall/internal/base/online"
 	"rollcall/presence"
 )
 
@@ -123,7 +124,7 @@ func (b *builder) causeOf(e presence.Element, was *snapshot, i int) cause {
 
 // leaseEnded reports whether a cleared element is a device whose lease ran out, as opposed to one that signed out.
 func leaseEnded(cleared presence.Element) bool {
-	return sourceKind(cleared.Key) == "device" && cleared.Expires != 0 && cleared.Stamp.Version.Millis() >= cleared.Expires
+	return sourceKind(cleared.Key) == "device" && online.EndedByOwner(cleared)
 }
 
 func toNode(name string) string {

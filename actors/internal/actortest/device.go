@@ -158,6 +158,7 @@ func (d *Device) Ping() {
 
 // RoundTrip calls done unless the device is deaf.
 func (d *Device) RoundTrip(done func()) {
+	d.Ping()
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
 	if !d.Deaf {

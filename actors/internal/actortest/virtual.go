@@ -42,9 +42,12 @@ func (w *World) Boot(m actors.Store) {
 	w.t.Helper()
 	w.reg = prometheus.NewRegistry()
 	w.Backing = &swappableStore{m}
+	process := self("n1")
+	process.Incarnation += w.restarts
+	w.restarts++
 	var err error
 	w.System, err = actors.New(actors.Config{
-		Self: self("n1"), Seed: 7, Store: w.Backing, Log: slog.New(slog.DiscardHandler), Wheel: w.wheel,
+		Self: process, Seed: 7, Store: w.Backing, Log: slog.New(slog.DiscardHandler), Wheel: w.wheel,
 		Now: w.Clock.Now, Registerer: w.reg, Limits: trouter.DefaultLimits,
 	})
 	if err != nil {

@@ -162,6 +162,8 @@ type World struct {
 	reg     *prometheus.Registry
 	Clock   *clock
 	Backing *swappableStore
+
+	restarts uint64
 }
 
 // clock is the real one, or one that a test moves.

@@ -27,7 +27,7 @@ func whileIsolated(t *testing.T, f func(*testing.T, isolated)) {
 	for _, owner := range []string{"n1", "n3"} {
 		t.Run("owner "+owner, func(t *testing.T) {
 			InNetwork(t, func(t *testing.T, n *Network) {
-				s := isolated{Network: n, nodes: n.StartSpeaking(3, env.RenewalProtocol), user: n.UserOn(owner, "mover")}
+				s := isolated{Network: n, nodes: n.StartSpeaking(3, env.StatementProtocol), user: n.UserOn(owner, "mover")}
 				s.phone, s.watcher = s.nodes[2].Connect(s.user, "phone"), s.nodes[0].Connect(Bob, "desk")
 				s.phone.PublishSession(1, presence.Busy, presence.ActInACall)
 				s.watcher.Add(s.user)
@@ -68,7 +68,7 @@ func (d lateAnswer) RoundTrip(done func()) { d.arrive <- done }
 func TestRepeatedSessionIsOlderThanAWriteAfterItsRoundTrip(t *testing.T) {
 	testkit.Slow(t)
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.StartSpeaking(3, env.RenewalProtocol)
+		nodes := n.StartSpeaking(3, env.StatementProtocol)
 		u := n.UserOn("n3", "mover")
 		phone := lateAnswer{nodes[2].Device(u, "phone"), make(chan func(), 8)}
 		phone.Speak()

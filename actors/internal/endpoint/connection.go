@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/internal/base/endcause"
@@ -22,6 +21,7 @@ type connection struct {
 	epoch      uint32
 	device     presence.Device
 	unwritten  bool           // conn has queued output that needs a Flush
+	sentAway   bool           // the node's shutdown has ended the connection
 	lostBy     endcause.Cause // why the last connection ended
 	attachedAt int64          // when the latest connection was attached, in unix ms
 	openedAt   int64          // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
@@ -70,8 +70,9 @@ func (e *endpoint) onAttach(m *attach) {
 	e.client.openedAt, e.client.device, e.session.returning = m.Opened.UnixMilli(), m.Device, m.Session != ""
 	e.openedAt.Store(e.client.openedAt)
 	e.connected.Store(true)
-	e.client.checkAt, e.session.renewAt = now.Add(firstBeat(e.number)), now
+	e.client.checkAt = now.Add(firstBeat(e.number))
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}
+	e.session.report()
 	e.limits = e.limitsFor(m.LazyAcks)
 	resumed := e.resumes(m.Session, m.Ack)
 	if !resumed {
@@ -91,9 +92,6 @@ func (e *endpoint) onAttach(m *attach) {
 	})
 	e.client.unwritten = true
 	m.done <- attachResult{link: &Link{endpoint: e, epoch: e.client.epoch}}
-	if e.session.alive {
-		e.session.lease(now.Add(env.LeaseTime + PingEvery))
-	}
 	if resumed {
 		e.onAck(ack{e.client.epoch, m.Ack})
 		e.sendAgain(e.queue.Replay(now))
@@ -147,9 +145,7 @@ func (c *connection) onDetach(m detach) {
 	c.lostAt, c.lostBy = e.gw.Now(), m.cause
 	e.queue.Detach()
 	e.gw.Metrics.Connected.Dec()
-	if e.session.alive {
-		e.session.lease(c.leaseEnd(c.lostAt))
-	}
+	e.session.report()
 }
 
 // disconnect closes the connection. The endpoint remains for EndpointGrace.
@@ -164,15 +160,6 @@ func (c *connection) disconnect(r CloseReason) {
 	c.onDetach(detach{c.epoch, endings[r]})
 }
 
-// disconnectKeepingLease is like disconnect, but does not shorten the session's lease at the owner.
-func (c *connection) disconnectKeepingLease(r CloseReason) {
-	e := c.endpoint
-	leasing := e.session.alive
-	e.session.alive = false
-	c.disconnect(r)
-	e.session.alive = leasing
-}
-
 // supersededElsewhere reports that the client has connected to another gateway.
 type supersededElsewhere struct {
 	openedAt int64 // when the connection to the other gateway was opened, in unix ms; 0 if unknown
@@ -184,8 +171,8 @@ func (e *endpoint) onSuperseded(m supersededElsewhere) {
 	if m.openedAt != 0 && m.openedAt < e.client.openedAt {
 		return // the client has since reconnected here
 	}
-	e.client.disconnectKeepingLease(CloseSuperseded)
 	e.session.alive = false
+	e.client.disconnect(CloseSuperseded)
 	e.end()
 }
 
@@ -198,6 +185,7 @@ func (e *endpoint) onGoingAway(m connectionMove) {
 		e.client.conn.Move(m.hint)
 		m.move.moved.Add(1)
 	}
+	e.client.sentAway = e.client.sentAway || e.client.conn != nil
 	e.client.disconnect(CloseGoingAway)
 	e.disconnected.Store(true)
 }
@@ -255,7 +243,7 @@ func (e *endpoint) signOut() {
 	e.session.alive = false
 	e.client.onDetach(detach{epoch: e.client.epoch})
 	e.end()
-	f := &farewell{conn: conn, id: m.id, pending: len(writes)}
+	f := &farewell{conn: conn, id: m.id, pending: len(writes), failed: e.gw.CompareSessions}
 	if m.id == 0 {
 		f.finish()
 		f.conn = nil
@@ -267,8 +255,9 @@ func (e *endpoint) signOut() {
 
 // farewell answers a client's sign-out (bye) after the endpoint has ended, and then closes the connection.
 type farewell struct {
-	conn Conn // nil if the client is disconnected or wants no answer
-	id   uint64
+	conn   Conn // nil if the client is disconnected or wants no answer
+	id     uint64
+	failed func()
 
 	mu      sync.Mutex
 	pending int // the number of writes not yet answered
@@ -281,6 +270,9 @@ func (f *farewell) onAnswer(a any, err error) {
 	}
 	if errors.Is(err, messages.ErrPublishRate) {
 		err = nil // ending a session is never rate-limited, so this error means that there was no session
+	}
+	if err != nil {
+		f.failed()
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

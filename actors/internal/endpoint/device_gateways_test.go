@@ -1,7 +1,6 @@
 package endpoint_test
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -9,7 +8,6 @@ import (
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
-	"rollcall/cluster/flapping"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -51,7 +49,7 @@ func TestLateMessagesOfAnOldGatewayAreIgnored(t *testing.T) {
 func TestLateAttachmentDoesNotTakeAPublishingDevice(t *testing.T) {
 	testkit.Slow(t)
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.Start(3)
+		nodes := n.StartSpeaking(3, env.StatementProtocol-1)
 		u := n.UserOn("n3", "mover")
 		first := time.Now().UnixMilli()
 		Wait(time.Second)
@@ -157,28 +155,6 @@ func TestFlappingConnectionEndsNoLivingSession(t *testing.T) {
 	})
 }
 
-// An owner that has missed a departure keeps the session for as long as it remembers the flapping, and one more lease.
-func TestDepartureLostOnAFlappingConnectionIsShownInTime(t *testing.T) {
-	testkit.Slow(t)
-	for phase := time.Duration(0); phase < env.LeaseTime; phase += 10 * time.Second {
-		InNetwork(t, func(_ *testing.T, n *Network) {
-			nodes, u, d, watcher, _ := renewing(n)
-			n.Losing(func(from, _ string, _ *messages.Envelope) bool { return from == "n1" })
-			d.Link.Closed()
-			Wait(env.LeaseTime + phase)
-			for range flapping.Times {
-				nodes[1].Cluster().Suspect("n1", true)
-				nodes[1].Cluster().Suspect("n1", false)
-			}
-			n.Losing(nil)
-			Wait(2 * time.Minute)
-			watcher.Wants(u, presence.Busy, presence.ActInACall)
-			Wait(130 * time.Second)
-			watcher.Wants(u, presence.Offline, presence.ActOffline)
-		})
-	}
-}
-
 // A device whose gateway has died goes offline after the grace period, even if the owner stalls repeatedly.
 func TestStallsDoNotExtendSessionsOfADeadGateway(t *testing.T) {
 	InNetwork(t, func(t *testing.T, n *Network) {
@@ -192,39 +168,6 @@ func TestStallsDoNotExtendSessionsOfADeadGateway(t *testing.T) {
 		}
 		Wait(2 * time.Second)
 		d.Wants(u, presence.Offline, presence.ActOffline)
-	})
-}
-
-// Renewals sent while the owner was stalled may be lost. A device whose gateway is alive therefore gets a whole new
-// lease.
-func TestStallExtendsLeasesOfConnectedDevices(t *testing.T) {
-	testkit.Slow(t)
-	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes, u, d := n.Calling()
-		for _, node := range nodes {
-			node.Self.Protocol = env.RenewalProtocol
-		}
-		n.Members("n1", "n2", "n3")
-		d.Forget()
-		lost := 0
-		n.Losing(func(_, _ string, e *messages.Envelope) bool {
-			renews := slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.Renewals" })
-			if renews {
-				lost++
-			}
-			return renews
-		})
-		Wait(actors.LeaseTime - 5*time.Second)
-		EnvOf(nodes[1].System).Stalls.Total.Add(1)
-		nodes[1].MustRead(Bob, u)
-		Wait(actors.PingEvery + 6*time.Second) // the lease from before the stall has expired
-		n.Losing(nil)
-		Wait(2 * actors.LeaseTime)
-		if lost == 0 {
-			t.Fatal("nothing was renewed")
-		}
-		d.NeverSaw(presence.Offline)
-		d.Wants(u, presence.Busy, presence.ActInACall)
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"rollcall/actors/internal/env"
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -24,7 +25,7 @@ const (
 	// EndpointGrace is how long an endpoint waits for its client to reconnect.
 	EndpointGrace = 60 * time.Second
 	// PingEvery is the longest interval between two messages from the node, as announced to clients.
-	PingEvery = 25 * time.Second
+	PingEvery = env.PingEvery
 )
 
 // endpoint is the actor that serves one client. It owns the lifecycle and the queue of updates, and delegates to its
@@ -200,6 +201,7 @@ func (e *endpoint) Receive(ctx actor.Context) {
 	if e.bye != nil && !e.ended && !e.session.queue.busy && e.watches.changes == nil {
 		e.signOut()
 	}
+	e.session.recount()
 }
 
 func (e *endpoint) onUpdate(u *Update) {
@@ -390,9 +392,12 @@ func (e *endpoint) onTick() {
 	if e.client.conn != nil && !now.Before(e.client.checkAt) {
 		e.client.check(now)
 	}
+	if at := e.session.stateAt; at != 0 && at <= now.UnixMilli() {
+		e.session.state()
+	}
 }
 
-// arm sets the timer to the earliest deadline of the connection, the queue and the registrations.
+// arm sets the timer to the earliest deadline of the connection, the queue, the registrations and the statement.
 func (e *endpoint) arm(now time.Time) {
 	next := e.client.checkAt
 	if e.client.conn == nil {
@@ -403,6 +408,9 @@ func (e *endpoint) arm(now time.Time) {
 	}
 	if again := e.watches.wave.deadline; !again.IsZero() && again.Before(next) {
 		next = again
+	}
+	if at := e.session.stateAt; at != 0 && at < next.UnixMilli() {
+		next = time.UnixMilli(at)
 	}
 	if next.Before(now) {
 		next = now
@@ -427,6 +435,8 @@ func (e *endpoint) end() {
 	}
 	e.client.disconnect(CloseGoingAway)
 	e.ended = true
+	e.session.report()
+	e.session.recount()
 	e.gw.Wheel.Stop(&e.timer)
 	e.gw.endpoints.forget(e)
 	if e.mask != nil && e.mask.grant.FollowsDirectory() {

@@ -30,6 +30,8 @@ type Config struct {
 	Admission  *admission.Control
 	Limits     trouter.Limits
 	LazyLimits trouter.Limits // the queue limits for clients that may delay their acknowledgements
+
+	CompareSessions func() // asks for a comparison of SessionSums with the owners; it must not block
 }
 
 // Gateway is this node in its role as the host of endpoints. Its methods are safe for concurrent use. The methods of
@@ -43,9 +45,10 @@ type Gateway struct {
 	watched    watchedUsers
 	pings      pings
 	grantees   grantees
-	renewals   renewals
 	reregister reregistration
 	pacer      registrationPacer
+
+	sessionSums interest.Sums
 }
 
 // NewGateway starts a Gateway and registers its handlers with the node.
@@ -64,9 +67,9 @@ func NewGateway(c Config) *Gateway {
 	g.watched.init()
 	g.pings.start(c.Env)
 	g.grantees.start(c.Env)
-	g.renewals.env, g.renewals.timer.Target = c.Env, &g.renewals
 	g.pacer.start(c.Env, c.Admission.BackgroundGate(MinRegistrationRate))
 	cluster.Handle(c.Node, g.onSuperseded)
+	cluster.Handle(c.Node, g.onInquiry)
 	cluster.Handle(c.Node, g.onRenewInFull)
 	cluster.HandleAll(c.Node, g.onForwarded, &messages.FindEndpoint{}, &messages.EndpointAck{}, &messages.EndpointWatch{}, &messages.EndpointPublish{})
 	return g

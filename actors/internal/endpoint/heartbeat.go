@@ -15,7 +15,7 @@ import (
 // are the main cost of an idle connection, so they are sent as rarely as possible.
 const (
 	// AskAfter is how long a connection may be silent before it is pinged.
-	AskAfter = env.RenewLeaseEvery / 2
+	AskAfter = 20 * time.Second
 	// pongTimeout is how long a device has to answer a ping before it counts as silent.
 	pongTimeout = 8 * time.Second
 	// silenceLost is how long after its last sign of life a silent device counts as disconnected. The tenant's grace
@@ -27,8 +27,8 @@ const (
 	SilentAfter = 60 * time.Second
 )
 
-// check is the periodic heartbeat. It pings or closes a silent connection, and renews the device's session and the
-// stored watch list when they are due.
+// check is the periodic heartbeat. It pings or closes a silent connection, and renews the stored watch list when that
+// is due.
 func (c *connection) check(now time.Time) {
 	e := c.endpoint
 	heard := c.conn.LastHeard()
@@ -42,27 +42,18 @@ func (c *connection) check(now time.Time) {
 			c.checkAt = now.Add(SilentCheckEvery)
 			return
 		}
-		c.silentSince, e.session.renewAt = time.Time{}, time.Time{}
+		c.silentSince = time.Time{}
 		c.reportAbsence(now)
+		e.session.report()
 	}
 	c.checkAt = heard.Add(AskAfter)
 	_, oneWay := c.conn.(interface{ OneWay() })
 	if oneWay || silence >= AskAfter-pongTimeout { // a client that was heard more recently needs no ping
-		e.gw.pings.send(e, now)
+		e.gw.pings.expect(e, now)
+		c.conn.Ping()
 		c.checkAt = now.Add(AskAfter)
 	}
-	if e.session.alive && !c.absent() && !now.Before(e.session.renewAt) {
-		urgent, until := e.session.renewAt.IsZero(), heard.Add(env.LeaseTime+PingEvery)
-		e.session.renewAt = now.Add(env.RenewLeaseEvery - SilentCheckEvery)
-		if e.gw.HasMemberBefore(env.AfterFirstRelease) { // owners of release 0.1.0 expect a renewal every 30 s
-			e.session.renewAt = now
-		}
-		if urgent {
-			e.session.lease(until)
-		} else {
-			e.session.renew(until, now)
-		}
-	}
+	e.session.renewLease()
 	if now.Unix() >= e.watches.renewAt {
 		e.watches.renew(now)
 	}
@@ -73,9 +64,6 @@ func (c *connection) silent() bool { return !c.silentSince.IsZero() }
 
 // absent reports whether the device is asleep or silent, although its connection is open.
 func (c *connection) absent() bool { return c.silent() || !c.sleptAt.IsZero() }
-
-// left reports whether the device has lost its connection or sleeps.
-func (c *connection) left() bool { return c.conn == nil || !c.sleptAt.IsZero() }
 
 // ending returns why the device is absent, or ending.Unknown if it is present. Sleep and silence go first, because the
 // connection often ends as their result.
@@ -101,14 +89,12 @@ func (c *connection) onSleep(m sleep) {
 	now := e.gw.Now()
 	if !m.on {
 		c.wake(now)
-		e.session.renewAt, c.checkAt = time.Time{}, now
+		e.session.report()
 		return
 	}
 	c.sleptAt = now
 	c.reportAbsence(now)
-	if e.session.alive {
-		e.session.lease(c.leaseEnd(now))
-	}
+	e.session.report()
 }
 
 // wake records that the device does not sleep.
@@ -126,13 +112,13 @@ func (c *connection) reportAbsence(now time.Time) {
 	switch {
 	case !ok:
 	case c.absent():
-		conn.SetAbsence(c.leaseEnd(now))
+		conn.SetAbsence(c.graceEnd(now))
 	default:
 		conn.SetAbsence(time.Time{})
 	}
 }
 
-// onSilence shortens the lease of a device that has not answered a ping. The session is restored if the device answers
+// onSilence reports a device that has not answered a ping. The session is restored if the device answers
 // later.
 func (c *connection) onSilence(m silence) {
 	e := c.endpoint
@@ -142,13 +128,11 @@ func (c *connection) onSilence(m silence) {
 	now := e.gw.Now()
 	c.silentSince, c.checkAt = m.since, now.Add(SilentCheckEvery)
 	c.reportAbsence(now)
-	if e.session.alive {
-		e.session.lease(c.leaseEnd(now))
-	}
+	e.session.report()
 }
 
-// leaseEnd returns when the session of a device that is disconnected or absent should end.
-func (c *connection) leaseEnd(now time.Time) time.Time {
+// graceEnd returns when the session of a device that is disconnected or absent should end.
+func (c *connection) graceEnd(now time.Time) time.Time {
 	grace := c.endpoint.gw.Policies.Of(c.endpoint.key.User.Tenant).Grace
 	until := cmp.Or(c.lostAt, now).Add(grace)
 	if !c.sleptAt.IsZero() {
@@ -208,13 +192,12 @@ func (q *pings) close() {
 	q.env.Wheel.Stop(&q.timer)
 }
 
-// send pings an endpoint's connection and schedules the check for its answer.
-func (q *pings) send(e *endpoint, now time.Time) {
+// expect schedules the check for the answer to a ping that is about to be sent.
+func (q *pings) expect(e *endpoint, now time.Time) {
 	x := ping{
 		endpoint: e, conn: e.client.conn, silence: silence{e.client.epoch, e.client.conn.LastHeard()},
 		due: now.Add(pongTimeout), stalls: q.env.Stalls.Count(),
 	}
-	e.client.conn.Ping()
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.unanswered = append(q.unanswered, x)

@@ -50,7 +50,7 @@ const (
 	CloseEnded                             // the client signed out
 )
 
-// endings has the cause of a device's end for the close reasons after which its lease runs out.
+// endings has the cause of a device's end for the close reasons after which its grace begins.
 var endings = map[CloseReason]endcause.Cause{
 	CloseSlow: endcause.Slow, CloseSilent: endcause.Silent, CloseGoingAway: endcause.NodeShutdown, CloseProtocol: endcause.Refused,
 }

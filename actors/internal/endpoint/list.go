@@ -98,15 +98,8 @@ func (ws *endpointWatches) onList(m listAnswer) {
 		ws.renewAt = e.gw.Now().Add(env.RenewListEvery).Unix()
 		ws.reply(m.watch, Answer{Watching: len(targets), Refused: ws.names(refused), OfWatch: true})
 	}
-	// If the owner has a session that this endpoint does not know of, the device published it through another gateway.
-	// This endpoint renews it from now on. The device may have left before the answer came.
-	if m.watch == nil && m.answer.Session && !e.session.alive {
-		e.session.alive = true
-		if now := e.gw.Now(); e.client.left() {
-			e.session.lease(e.client.leaseEnd(now))
-		} else {
-			e.session.lease(now.Add(env.LeaseTime + PingEvery))
-		}
+	if m.watch == nil && m.answer.Session {
+		e.session.inherit()
 	}
 	if !m.withoutList && !ws.unstored {
 		ws.adopt(targets, m.watch == nil)

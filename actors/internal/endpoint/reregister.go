@@ -18,15 +18,8 @@ import (
 type shardsLost struct {
 	shards shard.Set
 	users  numberSet     // the watched users of these shards
-	spread time.Duration // the period over which the devices' lease renewals are spread
+	spread time.Duration // the period over which the statements are spread
 }
-
-// Each lease renewal makes the new owner load a user, so a gateway spreads the renewals over a period that grows with
-// its number of endpoints. The maximum is well below the shortest grace period of a lease.
-const (
-	renewalSpacing   = 500 * time.Microsecond
-	maxRenewalSpread = 3 * time.Second
-)
 
 // reregistration tells a gateway's endpoints which shards have lost their registrations. It works in rounds. A round is
 // expensive because it visits every watch, and losses come in bursts under overload. So all losses that are reported
@@ -64,8 +57,7 @@ func (r *reregistration) take() *shardsLost {
 	if r.running = r.waiting.Len() > 0; !r.running {
 		return nil
 	}
-	spread := time.Duration(r.endpoints.count()) * renewalSpacing
-	m := &shardsLost{shards: r.waiting, spread: min(max(spread, env.RegisterAgainWithin/2), maxRenewalSpread)}
+	m := &shardsLost{shards: r.waiting, spread: restateSpread(r.endpoints.count())}
 	r.waiting = shard.Set{}
 	return m
 }
@@ -86,17 +78,13 @@ func (r *reregistration) tell(m *shardsLost, to []*endpoint) {
 // onShardsLost handles shards whose owner has lost this endpoint's registrations. Users whose state the client still
 // lacks are registered again soon; the others wait for the registrationPacer.
 //
-// If the endpoint's own user is affected, the session's lease is renewed early. The session is published again only if
+// If the endpoint's own user is affected, the endpoint repeats its statement. The session is published again only if
 // the owner lacks it, because the client may have left this endpoint.
 func (ws *endpointWatches) onShardsLost(m *shardsLost) {
 	e := ws.endpoint
 	now := e.gw.Now()
-	soon := now.Add(env.RegisterAgainWithin/4 + time.Duration(shard.SplitMix(uint64(e.number))%uint64(m.spread)))
-	if e.client.conn != nil && m.shards.Has(e.key.User.Shard()) {
-		e.session.renewAt = time.Time{}
-		if soon.Before(e.client.checkAt) {
-			e.client.checkAt = soon
-		}
+	if m.shards.Has(e.key.User.Shard()) {
+		e.session.onRestate(restate{m.spread})
 	}
 	lost := make([]uint32, 0, len(ws.list))
 	var unanswered []*watchedUser

@@ -3,6 +3,7 @@ package endpoint
 import (
 	"cmp"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"rollcall/actors/internal/env"
@@ -17,11 +18,16 @@ import (
 // not answered yet.
 type deviceSession struct {
 	endpoint  *endpoint
-	alive     bool              // the device has published a session whose lease must be renewed
+	alive     bool              // the device has published a session, or has inherited one
 	returning bool              // the client has reconnected and has not reported user activity since
-	last      *publishedSession // the latest change of the session; nil if it was not published through this endpoint
-	lastUsed  int64             // when the device was last used, in unix ms; 0 if unknown
-	renewAt   time.Time         // when the next lease renewal is due; zero if the owner may be about to end the session
+	renewed   bool              // see renewLease
+	failures  uint8             // how often in a row a statement has failed
+	last      *publishedSession // the latest change of the session; nil if this endpoint knows none
+	lastUsed  atomic.Int64      // when the device was last used, in unix ms; 0 if unknown
+	keptUntil int64             // when a session that was published without a connection ends, in unix ms; or 0
+	stateAt   int64             // when the statement must be sent, in unix ms; or 0
+	statement atomic.Pointer[presence.Statement]
+	counted   *presence.Statement // the one that is in the gateway's checksum, or nil
 	queue     publishes
 }
 
@@ -36,10 +42,12 @@ func (d *deviceSession) receive(msg any) {
 		d.onPublishDone(m)
 	case activity:
 		d.onActivity(m)
-	case renewInFull:
-		d.onRenewInFull()
-	case sessionEnded:
-		d.onEnded()
+	case restate:
+		d.onRestate(m)
+	case stated:
+		d.onStated(m)
+	case inquired:
+		d.onInquired(m)
 	case stillThere:
 		d.republish(m)
 	}
@@ -65,7 +73,10 @@ func (d *deviceSession) onPublish(m *publish) {
 			d.complete(x, s)
 		}
 		p.session = d.remember(*x, m.write)
-		e.client.wake(e.gw.Now())
+		if e.client.wake(e.gw.Now()); e.client.conn == nil || e.client.silent() {
+			d.keptUntil = x.Expires
+		}
+		d.revise()
 	}
 	if m.done != nil {
 		d.send(m.write, p, m.waits, m.done)
@@ -91,11 +102,11 @@ func (d *deviceSession) complete(m *presence.Mutation, s presence.Session) {
 	}
 	switch {
 	case s.LastActive != 0:
-		d.lastUsed = s.LastActive
+		d.lastUsed.Store(s.LastActive)
 	case !m.Repeat:
-		d.lastUsed = now
+		d.lastUsed.Store(now)
 	case d.last != nil:
-		s.LastActive = d.lastUsed
+		s.LastActive = d.lastUsed.Load()
 	}
 	m.Value = s
 }
@@ -108,6 +119,8 @@ type publishedSession struct {
 	previous *publishedSession // the change to fall back to if this one is refused; nil once accepted, or if unknown
 	wasAlive bool              // the value of deviceSession.alive before this change
 	refused  bool
+	// stated is set if an owner may have ended the session in a way that earlier releases take for a sign-out.
+	stated bool
 }
 
 // version returns the change's position in the order of writes, or 0 if o is nil. The endpoint must refuse a forwarded
@@ -132,7 +145,7 @@ func (d *deviceSession) remember(m presence.Mutation, w order.Write) *publishedS
 	if m.Op != presence.Put && m.Op != presence.Clear {
 		return nil
 	}
-	d.last = &publishedSession{Mutation: m, sent: w.Stamp.Version, previous: d.last, wasAlive: d.alive}
+	d.last = &publishedSession{Mutation: m, sent: w.Stamp.Version, previous: d.last, wasAlive: d.alive, stated: !d.endpoint.gw.UsesLeases()}
 	d.alive = m.Op == presence.Put
 	return d.last
 }
@@ -157,13 +170,15 @@ func (d *deviceSession) onActivity(m activity) {
 		return
 	}
 	now := e.gw.Now()
-	d.lastUsed, d.returning = now.UnixMilli(), false
+	d.lastUsed.Store(now.UnixMilli())
+	d.returning = false
 	e.client.wake(now)
+	d.report()
 	d.publish(m.epoch, m.id, m.write, d.publication(presence.Mutation{Op: presence.Touch, Key: presence.SessionKey(e.key.ID)}, now))
 }
 
 func (d *deviceSession) publish(epoch uint32, id uint64, w order.Write, p devicePublish) {
-	touch := len(p.Mutations) == 1 && p.Mutations[0].Op == presence.Touch
+	touch := p.onlyTouches()
 	d.send(w, p, d.endpoint.client.stillWaits(), func(a *messages.Published, err error) {
 		d.endpoint.mailbox.PostOwn(publishAnswer{epoch, id, touch, a, err})
 	})
@@ -188,15 +203,18 @@ func (d *deviceSession) onPublishAnswer(m publishAnswer) {
 	e.client.unwritten = true
 }
 
-// onEnded asks the client whether it is still there, so that its session can be published again. Recent input does not
+// prove asks the client whether it is still there, so that its session can be published again. Recent input does not
 // prove that: after a pause or a partition, it may come from a client that has long since left or moved.
-func (d *deviceSession) onEnded() {
+func (d *deviceSession) prove() {
 	e := d.endpoint
 	if !d.repeatable() {
 		return
 	}
 	m := stillThere{e.client.epoch, e.gw.Writes.Own()}
 	if c, ok := e.client.conn.(interface{ RoundTrip(done func()) }); ok {
+		if now := e.gw.Now(); now.Sub(e.client.conn.LastHeard()) >= SilentCheckEvery { // or the answer might not change that time
+			e.gw.pings.expect(e, now)
+		}
 		c.RoundTrip(func() { e.mailbox.PostOwn(m) })
 		return
 	}
@@ -224,35 +242,12 @@ func (d *deviceSession) republish(answer stillThere) {
 	m, now := d.last.Mutation, e.gw.Now()
 	m.Expires = now.Add(env.LeaseTime + PingEvery).UnixMilli()
 	if s, ok := m.Value.(presence.Session); ok {
-		s.LastActive = d.lastUsed
+		s.LastActive = cmp.Or(d.lastUsed.Load(), s.LastActive)
 		m.Value = s
 	}
 	p := d.publication(m, now)
 	p.Again, p.session = true, d.last
 	d.publish(0, 0, answer.write, p)
-}
-
-// sessionEnded reports that a renewal failed because the owner has no session for the device.
-type sessionEnded struct{}
-
-// lease sets the expiry of the device's session at the owner, and reports the device's last activity. If the owner has
-// no such session, it is published again.
-func (d *deviceSession) lease(until time.Time) {
-	e := d.endpoint
-	m := presence.Mutation{Op: presence.Lease, Key: presence.SessionKey(e.key.ID), Expires: until.UnixMilli()}
-	if d.lastUsed != 0 {
-		m.Value = presence.Session{LastActive: d.lastUsed}
-	}
-	p := d.publication(m, e.gw.Now())
-	if d.last != nil {
-		p.Known = d.last.stamp
-	}
-	e.gw.Node.Ask(cluster.User(e.key.User), p.Message(nil), env.RequestTimeout, func(a any, err error) {
-		answer, _ := a.(*messages.Published)
-		if err == nil && errors.Is(answer.GetError().Err(), messages.ErrNoSession) {
-			e.mailbox.PostOwn(sessionEnded{})
-		}
-	})
 }
 
 func (d *deviceSession) publication(m presence.Mutation, now time.Time) (p devicePublish) {
@@ -278,8 +273,11 @@ type devicePublish struct {
 	write.Outgoing
 	// session is the change of the device's session that this publish makes, or nil. Only the endpoint's actor may read
 	// it.
-	session   *publishedSession
-	connected bool // the client had a connection when it published; a publish over HTTP needs none
+	session *publishedSession
+}
+
+func (p *devicePublish) onlyTouches() bool {
+	return len(p.Mutations) == 1 && p.Mutations[0].Op == presence.Touch
 }
 
 // queuedPublish is a publish in the queue, with the callback for its answer.
@@ -326,11 +324,12 @@ func (d *deviceSession) send(w order.Write, p devicePublish, wanted func() bool,
 	}
 	if err != nil {
 		d.onOutcome(publishDone{session: p.session, refused: !p.Again})
+		d.retryStatement()
 		write.EndSpan(p.Span, nil, err)
 		done(nil, err)
 		return
 	}
-	p.Gateway, p.Attached, p.connected = e.gw.Node.Name, e.client.openedAt, e.client.conn != nil
+	p.Gateway, p.Attached = e.gw.Node.Name, e.client.openedAt
 	d.queue.lastID = max(d.queue.lastID+1, uint64(e.gw.Now().UnixMicro()))
 	p.ID = d.queue.lastID
 	q := &queuedPublish{devicePublish: p, write: w, wanted: wanted, done: done}
@@ -347,7 +346,12 @@ func (d *deviceSession) send(w order.Write, p devicePublish, wanted func() bool,
 func (d *deviceSession) sendNow(q *queuedPublish) {
 	e := d.endpoint
 	d.queue.busy, q.Ending = true, e.client.ending()
-	if q.Again {
+	if q.session != nil {
+		d.stateAt = 0
+		d.revise()
+		q.Statement = d.word()
+	}
+	if q.Again && (!e.gw.UsesLeases() || !q.session.stated) {
 		q.Known = q.session.stamp
 	}
 	e.gw.Writes.SendAsync(q.write, cluster.User(e.key.User), q.Message, q.wanted, func(a any, err error) {
@@ -365,7 +369,10 @@ func (d *deviceSession) sendNow(q *queuedPublish) {
 // publishDone reports the outcome of a publish to the endpoint, which then sends the next one.
 type publishDone struct {
 	session   *publishedSession // nil if the publish did not change the session
-	connected bool              // see devicePublish
+	word      presence.Statement
+	touch     bool
+	failed    bool
+	signedOut bool // see messages.Published
 	refused   bool
 	stamp     presence.Stamp
 }
@@ -378,16 +385,21 @@ func (p *devicePublish) outcome(answer *messages.Published, err error) publishDo
 		err = answer.GetError().Err()
 	}
 	return publishDone{
-		session: p.session, connected: p.connected, refused: err != nil && !errors.Is(err, messages.ErrTimeout) && !p.Again,
-		stamp: presence.Stamp{Version: presence.Version(answer.GetStamp()), Node: answer.GetStampNode()},
+		session: p.session, word: p.Statement, touch: p.onlyTouches(), failed: err != nil, signedOut: answer.GetSignedOut(),
+		refused: err != nil && !errors.Is(err, messages.ErrTimeout) && !p.Again,
+		stamp:   presence.Stamp{Version: presence.Version(answer.GetStamp()), Node: answer.GetStampNode()},
 	}
 }
 
 func (d *deviceSession) onPublishDone(m publishDone) {
 	d.onOutcome(m)
-	// The publish carries a whole lease, and may have reached the owner after the request that shortened the lease.
-	if e := d.endpoint; m.session != nil && m.connected && d.alive && e.client.left() {
-		d.lease(e.client.leaseEnd(e.gw.Now()))
+	switch {
+	case m.signedOut && m.session == d.last:
+		d.alive = false
+	case m.failed && (m.session != nil || m.touch):
+		d.retryStatement()
+	case m.session != nil && m.word != d.word(): // the newer statement may have arrived first, and found no session
+		d.state()
 	}
 	d.queue.busy = false
 	if w := d.queue.waiting; len(w) > 0 {

@@ -28,10 +28,13 @@ import (
 // RequestTimeout bounds a request whose context has no deadline of its own.
 const RequestTimeout = 5 * time.Second
 
-// LeaseTime is how long a device's session outlives its last sign of life.
+// PingEvery is the longest interval between two messages from the node, as announced to clients.
+const PingEvery = 25 * time.Second
+
+// LeaseTime is how long a session that no gateway holds outlives its last sign of life.
 const LeaseTime = 60 * time.Second
 
-// RenewLeaseEvery is the interval at which a gateway renews the lease of a connected device.
+// RenewLeaseEvery is the interval at which leases are renewed while UsesLeases is true.
 const RenewLeaseEvery = 40 * time.Second
 
 // WatchLease is how long an endpoint's stored watch list outlives its last renewal.
@@ -54,8 +57,8 @@ const AfterFirstRelease = 3
 // acknowledgements, device publishes and tickets. An older member drops them without an answer.
 const ForwardProtocol = 6
 
-// RenewalProtocol is the first version of the protocol between nodes that has messages.Renewal.
-const RenewalProtocol = 9
+// StatementProtocol is the first version of the protocol between nodes that has messages.Statement.
+const StatementProtocol = 11
 
 // AbsenceProtocol is the first version of the protocol between nodes that keeps a status without a device, and the
 // places and ShowReturn of working hours.
@@ -112,6 +115,9 @@ func (e *Env) HasMemberBefore(version uint32) bool {
 		return m.Protocol < version && m.ID != e.Node.ID
 	})
 }
+
+// UsesLeases reports whether a running member keeps devices online by leases and not by statements.
+func (e *Env) UsesLeases() bool { return e.HasMemberBefore(StatementProtocol) }
 
 // RequireSettings returns an error while the cluster has a member that is too old for the newer settings: opt-in,
 // mutual hiding, presence without a device, plans, working hours and keyed calendars. Such a member would ignore them.

@@ -64,3 +64,11 @@ func Share(user, endpoints uint64, v presence.Version) uint64 {
 	}
 	return shard.SplitMix(user ^ shard.SplitMix(endpoints) ^ shard.SplitMix(uint64(v)+1))
 }
+
+// SessionShare returns the contribution of a user's session to a checksum of sessions.
+func SessionShare(user uint64, word presence.Statement) uint64 {
+	if !word.Here() {
+		return 0
+	}
+	return shard.SplitMix(user ^ shard.SplitMix(uint64(word.Opened)))
+}

@@ -23,12 +23,15 @@ const (
 // membership change, it asks each owner in which shards their checksums differ. A difference may only mean that
 // registrations are in flight, so Sync asks a second time. If neither side's checksum of a shard has changed in
 // between, the endpoints register again with that shard's users.
+//
+// A second Sync does the same for the sessions of the gateway's devices.
 type Sync struct {
 	env         *env.Env
 	gateway     Gateway
 	timer       wheel.Timer
 	sent        atomic.Uint64
 	differences atomic.Uint64
+	soon        atomic.Bool // CompareSoon has set the timer
 
 	mu       sync.Mutex
 	rechecks map[*recheck]struct{} // the rechecks whose timers are running, so that Close can stop them
@@ -38,6 +41,7 @@ type Sync struct {
 // Gateway is the part of the local gateway that a Sync uses.
 type Gateway struct {
 	Sums       *Sums
+	Sessions   bool            // the sums are over sessions
 	Busy       func() bool     // reports whether endpoints are still waiting to register again
 	Reregister func(shard.Set) // makes the endpoints register again with the users of the shards
 }
@@ -59,7 +63,17 @@ func (d *Sync) schedule(now time.Time) {
 // Fire implements wheel.Target.
 func (d *Sync) Fire(_ *wheel.Timer, now time.Time) {
 	d.schedule(now)
-	d.env.Node.Go(d.compareInterest)
+	d.soon.Store(false)
+	if !d.gateway.Sessions || !d.env.UsesLeases() {
+		d.env.Node.Go(d.compareInterest)
+	}
+}
+
+// CompareSoon asks for a comparison within RecheckAfter. Further calls do not postpone it.
+func (d *Sync) CompareSoon() {
+	if !d.soon.Swap(true) {
+		d.CompareAfter(RecheckAfter)
+	}
 }
 
 // Counts returns the number of digests sent and of shards registered again since the start.
@@ -158,7 +172,7 @@ func (d *Sync) compareInterest() {
 
 // askOwner sends checksums to an owner, and passes the shards that differ to the callback.
 func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]sumDifference)) {
-	m := &messages.InterestDigest{Gateway: d.env.Node.Name, Shards: shards.Bytes()}
+	m := &messages.InterestDigest{Gateway: d.env.Node.Name, Shards: shards.Bytes(), Sessions: d.gateway.Sessions}
 	m.Sums = make([]uint64, 0, shards.Len())
 	here := new([shard.Count]uint64)
 	for shard := range shards.All() {
@@ -169,11 +183,12 @@ func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]su
 	d.env.Node.AskNode(owner, m, env.ControlTime, func(a any, err error) {
 		diff, ok := a.(*messages.InterestDiff)
 		if err != nil || !ok {
-			return // the next periodic comparison tries again
+			d.CompareSoon()
+			return
 		}
 		// While shards are moving to the owner or endpoints are waiting to register, the checksums are bound to differ.
 		// Compare them later.
-		if diff.Unsettled || d.gateway.Busy() {
+		if diff.Unsettled || !d.gateway.Sessions && d.gateway.Busy() {
 			d.CompareAfter(RecheckAfter)
 			return
 		}
@@ -224,7 +239,7 @@ func (d *Sync) reset(owner string, shards *shard.Set) {
 		return
 	}
 	d.differences.Add(uint64(shards.Len()))
-	m := &messages.InterestReset{Gateway: d.env.Node.Name, Shards: shards.Bytes()}
+	m := &messages.InterestReset{Gateway: d.env.Node.Name, Shards: shards.Bytes(), Sessions: d.gateway.Sessions}
 	if d.env.Node.TellNode(owner, m) != nil {
 		d.env.Metrics.Dropped.Inc() // the owner has left the cluster, and its registrations are gone with it
 	}

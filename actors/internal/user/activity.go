@@ -1,16 +1,9 @@
 package user
 
-import (
-	"cmp"
-
-	"rollcall/presence"
-)
+import "rollcall/presence"
 
 // A device's activity is not stored. An owner that loads a session assumes recent activity, and keeps the reported time
 // beside it. A handover passes on both, so that an assumption never replaces a report.
-
-// reportedActivity returns the last activity that the device has reported, in unix ms.
-func reportedActivity(s presence.Session) int64 { return cmp.Or(s.Known, s.LastActive) }
 
 // assumedSessions returns, by key, the reported activity of the sessions whose last activity is assumed.
 func (r *record) assumedSessions() (reported map[string]int64) {
@@ -25,31 +18,12 @@ func (r *record) assumedSessions() (reported map[string]int64) {
 	return reported
 }
 
-// markAssumed applies the old owner's result of assumedSessions to its elements.
-func markAssumed(elements []presence.Element, reported map[string]int64) {
-	for i, e := range elements {
-		if s, ok := e.Value.(presence.Session); ok {
-			s.Known = reported[string(e.Key)]
-			elements[i].Value = s
-		}
+// asReported returns a session without the activity that is only assumed, so that storing it does not make that a report.
+// A session that has faded keeps the time from which its stamp was derived.
+func (r *record) asReported(e presence.Element) presence.Element {
+	if s, _ := e.Value.(presence.Session); s.Known != 0 && e.Said(r.policy().Rules.IdleAfter) == e.Stamp.Version.Millis() {
+		s.LastActive, s.Known = s.Known, 0
+		e.Value = s
 	}
-}
-
-// combineSession reports whether e is the old owner's copy of a leased session that the record has with the same stamp.
-// If so, the record keeps the longer lease and the later report of activity. Of equal reports it keeps the one that
-// assumes less, so that handovers do not postpone the fade.
-func (r *record) combineSession(e presence.Element) bool {
-	was, _ := r.Get(e.Key)
-	ours, _ := was.Value.(presence.Session)
-	theirs, _ := e.Value.(presence.Session)
-	if !ours.Leased || !theirs.Leased || was.Stamp != e.Stamp {
-		return false
-	}
-	if cmp.Or(cmp.Compare(reportedActivity(ours), reportedActivity(theirs)), cmp.Compare(theirs.LastActive, ours.LastActive)) > 0 {
-		e.Value = ours
-	}
-	e.Expires = max(e.Expires, was.Expires)
-	r.Drop(func(old presence.Element) bool { return old.Key == e.Key })
-	r.Merge(e)
-	return true
+	return e
 }

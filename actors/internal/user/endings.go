@@ -2,91 +2,75 @@ package user
 
 import (
 	"slices"
-	"strings"
 	"time"
 
-	"rollcall/actors/internal/write"
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/online"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
-// endings remembers why devices are absent, until the end of their sessions is in the history. Its entries are shared
-// with messages and are never changed. Most users have no absent device, so the empty list takes only a pointer.
-type endings struct{ list *[]*messages.Ending }
-
-func (x *endings) all() []*messages.Ending {
-	if x.list == nil {
-		return nil
-	}
-	return *x.list
+// endedSession is a session that this owner has ended. The history needs its cause, and a client that returns with the
+// same state inherits its last activity.
+type endedSession struct {
+	presence.Session
+	key    presence.Key
+	ending *messages.Ending // nil if the cause is unknown
 }
 
-func (x *endings) find(endpoint string) *messages.Ending {
-	for _, e := range x.all() {
-		if e.Endpoint == endpoint {
-			return e
+// end replaces a session by its tombstone.
+func (s *sessions) end(e *presence.Element, now time.Time) {
+	if s.ended == nil {
+		s.ended = &[]endedSession{}
+	}
+	v, _ := online.SessionOf(*e)
+	list := slices.DeleteFunc(*s.ended, func(x endedSession) bool { return x.key == e.Key })
+	*s.ended = append(list[max(len(list)+1-maxDevices, 0):], endedSession{v, e.Key, s.ending(*e, now)})
+	s.record.noteUse()
+	*e = s.endedLease(online.End(*e, now.UnixMilli()), now)
+}
+
+func (s *sessions) lastEnded(k presence.Key) (last endedSession) {
+	if s.ended != nil {
+		if i := slices.IndexFunc(*s.ended, func(x endedSession) bool { return x.key == k }); i >= 0 {
+			return (*s.ended)[i]
 		}
 	}
-	return nil
+	return last
 }
 
-// add records e, unless the device is already absent: what happens to it afterwards is not the cause of its end.
-func (x *endings) add(e *messages.Ending) {
-	if list := x.all(); x.find(e.Endpoint) == nil {
-		x.list = new(append(list[max(len(list)+1-maxDevices, 0):], e))
+// lastUsed returns the last activity of the ended session with the key k if that had the state of v, and otherwise 0.
+func (s *sessions) lastUsed(k presence.Key, v presence.Session) int64 {
+	if last := s.lastEnded(k); last.Availability == v.Availability && last.Activity == v.Activity {
+		return last.LastActive
 	}
+	return 0
 }
 
-// remove drops the entries for whose endpoint unwanted returns true.
-func (x *endings) remove(unwanted func(endpoint string) bool) {
-	if x.list == nil {
-		return
+// ending returns why the device of a session or tombstone is absent, or nil.
+func (s *sessions) ending(e presence.Element, now time.Time) *messages.Ending {
+	if online.EndedByOwner(e) {
+		return s.lastEnded(e.Key).ending
 	}
-	if *x.list = slices.DeleteFunc(*x.list, func(e *messages.Ending) bool { return unwanted(e.Endpoint) }); len(*x.list) == 0 {
-		x.list = nil
+	word := online.StatementOf(e)
+	cause, at := uint32(word.Cause), time.UnixMicro(word.At).UnixMilli()
+	if lost := s.facts(e).GatewayLost; cause == 0 && lost != 0 {
+		cause, at = uint32(endcause.NodeLost), lost
 	}
+	if cause == 0 {
+		return nil
+	}
+	_, endpoint := e.Key.Split()
+	return &messages.Ending{Endpoint: endpoint, Cause: cause, Node: topology.NodeOf(word.Gateway), At: max(at-s.lead(now), 0)}
 }
 
-// note takes the cause from a publish of the device's endpoint. A publish without a cause that renews or sets the
-// session means that the device is back.
-func (x *endings) note(m *write.Message, now time.Time) {
-	extends := func(c presence.Mutation) bool {
-		return (c.Op == presence.Lease || c.Op == presence.Put) && c.Key == presence.SessionKey(m.Device)
+// adoptLoss takes from the previous owner's endings when it lost the gateway of a session.
+func (s *sessions) adoptLoss(e presence.Element, endings []*messages.Ending, now time.Time) {
+	name := online.StatementOf(e).Gateway
+	for _, x := range endings {
+		if name != "" && endcause.FromWire(x.Cause) == endcause.NodeLost && presence.SessionKey(x.Endpoint) == e.Key {
+			s.holders.of(name).update(func(g *online.Gateway) { g.LostBy(x.At + s.lead(now)) })
+		}
 	}
-	switch {
-	case m.Ending != endcause.Unknown:
-		x.add(newEnding(m.Device, m.Ending, m.Gateway, now))
-	case x.list != nil && slices.ContainsFunc(m.Mutations, extends):
-		x.remove(func(endpoint string) bool { return endpoint == m.Device })
-	}
-}
-
-func newEnding(endpoint string, cause endcause.Cause, gateway string, now time.Time) *messages.Ending {
-	return &messages.Ending{Endpoint: strings.Clone(endpoint), Cause: uint32(cause), Node: topology.NodeOf(gateway), At: now.UnixMilli()}
-}
-
-// noteExpired finds the cause of an expired lease that no gateway has reported to this owner. The session's stamp then
-// tells whether the process at which it was published is gone. A member's incarnation is its start time.
-func (d *devices) noteExpired(session presence.Element) {
-	_, endpoint := session.Key.Split()
-	if d.find(endpoint) != nil {
-		return
-	}
-	gateway, member := d.record.env.Node.Table().Member(topology.IDOf(session.Stamp.Node))
-	if !member || int64(gateway.Incarnation) > session.Stamp.Version.Millis() {
-		d.endings.add(&messages.Ending{Endpoint: endpoint, Cause: uint32(endcause.NodeLost)})
-	}
-}
-
-// forgetEndings drops the causes of the sessions whose end is committed.
-func (d *devices) forgetEndings() {
-	if d.record.pending != nil {
-		return
-	}
-	d.endings.remove(func(endpoint string) bool {
-		e, _ := d.record.Get(presence.SessionKey(endpoint))
-		return e.Value == nil
-	})
 }

@@ -138,7 +138,7 @@ func (u *user) onErase(ctx actor.Context, m *messages.Erase) {
 		r.Merge(f.elements[0])
 	}
 	f.choices = choicesOf(f.elements)
-	u.devices.ended, u.devices.endings = nil, endings{}
+	u.sessions.ended = nil
 	u.commit(f)
 	u.settle(u.owner.Now())
 }

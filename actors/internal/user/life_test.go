@@ -307,8 +307,8 @@ func (s *story) restart() {
 		}
 		e, _ := record.Get(presence.SessionKey(g.Key.ID))
 		g.known = time.UnixMilli(e.Value.(presence.Session).LastActive).UTC()
-		if g.until = now.Add(actors.LeaseTime); e.Expires > g.until.UnixMilli() {
-			g.until = time.UnixMilli(e.Expires)
+		if slices.Contains(back, g) {
+			g.until = now.Add(presence.DefaultPolicy(Home).Grace)
 		}
 		if g.shows(before) == there {
 			g.assumed = now.Add(actors.LeaseTime)

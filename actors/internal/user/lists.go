@@ -83,7 +83,7 @@ func (l *watchLists) onRequest(ctx actor.Context, msg any, sender *actor.PID) {
 	if m, ok := msg.(*messages.Subscribe); ok {
 		l.devices.onAttached(m)
 		if m.WithoutList {
-			reply(ctx, sender, &messages.Subscribed{Session: l.devices.alive(m.Endpoint, l.record.env.Now())})
+			reply(ctx, sender, &messages.Subscribed{Session: l.record.Has(presence.SessionKey(m.Endpoint))})
 			return
 		}
 		c = listChange{endpoint: m.Endpoint, req: m, sender: sender}
@@ -145,7 +145,7 @@ func (l *watchLists) changedList(s *listChange, stored presence.Element, old []p
 		return e, err
 	}
 	s.answer = &messages.Subscribed{
-		Targets: messages.FromUsers(targets), Refused: messages.FromUsers(refused), Session: l.devices.alive(m.Endpoint, now),
+		Targets: messages.FromUsers(targets), Refused: messages.FromUsers(refused), Session: l.record.Has(presence.SessionKey(m.Endpoint)),
 	}
 	marker, _ := l.record.Get(presence.ErasedKey)
 	switch fresh := stored.Expires-now.UnixMilli() > renewWatch.Milliseconds(); {

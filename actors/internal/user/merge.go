@@ -6,7 +6,9 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"rollcall/actors/internal/env"
 	"rollcall/cluster"
+	"rollcall/internal/base/online"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -38,21 +40,19 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 	r := &u.record
 	now := u.owner.Now()
 	r.maybeLost = r.maybeLost || u.owner.Strict()
-	u.devices.holdLeases(now)
-	alive := u.devices.aliveSessions(nil, nil, now)
 	r.noteUse()
+	var corrected []presence.Element
 	for _, e := range c.Elements {
-		kind, _ := e.Key.Split()
-		if kind == presence.KindWatch {
-			continue // watch lists are not kept in memory
-		}
-		news := r.merge(u.devices.withGrace(e, c.State, now), now)
-		if news && e.Key.Choice() {
+		switch kind, _ := e.Key.Split(); {
+		case kind == presence.KindWatch: // watch lists are not kept in memory
+		case kind == presence.KindSession:
+			corrected = append(corrected, u.sessions.mergeStored(e, c.State, now)...)
+		case r.merge(e, now) && e.Key.Choice():
 			recheck, u.watchers.awaited = true, 0
 		}
 	}
-	if restored := u.devices.restoreSessions(alive, now); len(restored) > 0 {
-		u.commit(&pendingCommit{elements: restored})
+	if len(corrected) > 0 {
+		u.commit(&pendingCommit{elements: corrected})
 	}
 	announce := false
 	if c.Version != 0 {
@@ -109,13 +109,8 @@ func (u *user) follow(c persistence.Commit, now time.Time) (announce bool) {
 // policy may have changed during the read.
 func (u *user) refreshed(l persistence.Loaded, now time.Time) {
 	r := &u.record
-	until := u.devices.leaseGrace(now)
-	for i := range u.devices.connected { // extend only the leases of devices whose gateway is still a member
-		if h := &u.devices.connected[i]; u.owner.IsMember(h.gateway.name) {
-			r.GraceLease(presence.SessionKey(h.endpoint), until)
-		}
-	}
-	r.GraceActivity(r.state, now, until, r.policy().Rules.IdleAfter)
+	r.GraceActivity(r.state, now, now.Add(env.LeaseTime).UnixMilli(), r.policy().Rules.IdleAfter)
+	u.sessions.doubt(now.Add(online.AnswerTime))
 	if !l.Found {
 		u.watchers.recheck()
 		return
@@ -204,25 +199,22 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 		}
 	}
 	f := &pendingCommit{adopted: []*adoption{{ctx.Sender(), m.Registrations}}}
-	markAssumed(elements, m.Reported)
-	u.devices.holdLeases(now)
-	alive := u.devices.aliveSessions(elements, m.Hosts, now)
 	r.noteUse()
 	for _, e := range elements {
-		if !r.combineSession(e) && r.merge(e, now) {
+		var store bool
+		if e.Key.Kind() == presence.KindSession {
+			e, store = u.sessions.adopt(e, m, now)
+		} else {
+			store = r.merge(e, now)
+		}
+		if store {
 			f.elements = append(f.elements, e)
 		}
 	}
 	f.choices = choicesOf(f.elements)
-	f.elements = append(f.elements, u.devices.restoreSessions(alive, now)...)
-	for _, e := range m.Endings {
-		if u.devices.find(e.Endpoint) == nil { // otherwise this owner has newer word from the device's gateway
-			u.devices.endings.add(e)
-		}
-	}
-	u.devices.adopt(m.Hosts, now)
-	u.devices.adoptLeases(elements, now)
-	f.announceAlways = u.adoptState(m, now)
+	u.devices.adopt(m.Hosts)
+	f.announceAlways = u.adoptState(m, now) && !u.sessions.contested()
+	u.sessions.keepOffline(now)
 	if len(f.elements) == 0 && !f.announceAlways {
 		u.adopted(ctx, f.adopted[0], nil)
 	} else {

@@ -53,14 +53,18 @@ type Config struct {
 // Owner is this node in its role as the owner of users. It creates their actors and holds the state they share.
 type Owner struct {
 	Config
-	gateways gateways
-	grace    grace
-	joins    atomic.Uint32 // how often members have joined
+	gateways  gateways
+	holders   holders
+	inquiries inquiries
+	grace     grace
+	joins     atomic.Uint32 // how often members have joined
 }
 
 // NewOwner returns an Owner and registers its handlers with the node.
 func NewOwner(c Config) *Owner {
 	o := &Owner{Config: c, gateways: gateways{env: c.Env, local: c.Local}}
+	o.holders.env, o.holders.byName = c.Env, map[string]*holder{}
+	o.inquiries.env, o.inquiries.holders = c.Env, &o.holders
 	cluster.Handle(c.Node, o.onRegisters)
 	cluster.Handle(c.Node, o.onRenewals)
 	cluster.Handle(c.Node, o.onInterestDigest)
@@ -110,8 +114,13 @@ func (o *Owner) onRegisters(_ string, m *messages.Registers, _ func(proto.Messag
 }
 
 func (o *Owner) onInterestDigest(_ string, m *messages.InterestDigest, reply func(proto.Message)) {
+	if o.holders.hear(m.Gateway); o.holders.review() {
+		o.Node.Each(cluster.UserKind, gatewaysLost{})
+	}
 	var sums *interest.Sums
-	if g := o.gateways.known(m.Gateway); g != nil {
+	if m.Sessions {
+		sums = &o.holders.of(m.Gateway).sums
+	} else if g := o.gateways.known(m.Gateway); g != nil {
 		sums = &g.sums
 	}
 	reply(interest.Compare(o.Env, m, sums))
@@ -123,31 +132,33 @@ func (o *Owner) onInterestReset(_ string, m *messages.InterestReset, _ func(prot
 		o.Metrics.Dropped.Inc()
 		return
 	}
-	o.NoteMoved(set) // the gateway repeats its registrations as slowly as after a move
-	o.Node.Each(cluster.UserKind, &forgetGateway{m.Gateway, set})
+	if !m.Sessions {
+		o.NoteMoved(set) // the gateway repeats its registrations as slowly as after a move
+	}
+	o.Node.Each(cluster.UserKind, &forgetGateway{m.Gateway, set, m.Sessions})
 }
 
 // Messages that are broadcast to all active users.
 type (
-	// gatewaysLost names dead gateway processes, and the shards that they owned.
-	gatewaysLost struct {
-		names []string
-		lost  shard.Set
-	}
-	// forgetGateway makes the users of the shards drop one gateway's registrations.
+	// gatewaysLost names dead gateway processes.
+	gatewaysLost struct{ names []string }
+	// forgetGateway makes the users of the shards drop one gateway's registrations, or ask about their sessions.
 	forgetGateway struct {
-		name   string
-		shards shard.Set
+		name     string
+		shards   shard.Set
+		sessions bool
 	}
 )
 
 // MembersChanged drops the registrations of dead gateways, and starts the grace period of the shards
 // that another node may have served.
 func (o *Owner) MembersChanged(c cluster.Change) {
-	o.grace.lostAt.set(c.Lost, o.Now())
-	if len(c.Gone) > 0 {
+	for _, name := range c.Gone {
+		o.holders.of(name) // its grace begins now, also for users that are loaded later
+	}
+	if o.holders.review() || len(c.Gone) > 0 {
 		o.gateways.forget(c.Gone)
-		o.Node.Each(cluster.UserKind, gatewaysLost{c.Gone, c.Lost})
+		o.Node.Each(cluster.UserKind, gatewaysLost{c.Gone})
 	}
 	owned := o.Node.Owned(o.Node.ID)
 	o.NoteMoved(owned) // gateways may still have registrations to repeat from an earlier failure
@@ -169,10 +180,8 @@ func (t *shardTimes) set(shards shard.Set, at time.Time) {
 
 // grace records the reasons for which an owner waits for a user's devices before it announces Offline.
 type grace struct {
-	until          shardTimes   // the end of each shard's grace period
-	lostAt         shardTimes   // when each shard's previous owner died
-	handedOverAt   atomic.Int64 // when a user was last handed over by or to this node, in unix ms
-	loginsQueuedAt atomic.Int64 // when a gateway last reported waiting logins, in unix ms
+	until        shardTimes   // the end of each shard's grace period
+	handedOverAt atomic.Int64 // when a user was last handed over by or to this node, in unix ms
 }
 
 // OwnerGraceTime is how long an owner waits for devices after the previous owner has died or a partition has healed.
@@ -205,9 +214,6 @@ func (g *grace) handingOver(shard uint16, now time.Time) bool {
 
 // NoteMoved records that gateways may just have lost their registrations with the users of the shards.
 func (o *Owner) NoteMoved(shards shard.Set) { o.gateways.movedAt.set(shards, o.Now()) }
-
-// NoteLoginsQueued records that some gateway keeps logins waiting.
-func (o *Owner) NoteLoginsQueued() { o.grace.loginsQueuedAt.Store(o.Now().UnixMilli()) }
 
 // gateways holds the gateway processes that have registrations on this node, by name, and sends to them. An entry is
 // created on first use and removed when its process leaves the cluster.
@@ -268,9 +274,6 @@ type gateway struct {
 	name    string
 	sums    interest.Sums
 	viewers viewers
-
-	probedAt atomic.Int64 // when the gateway's backlog was last probed, in unix ms
-	laggedAt atomic.Int64 // when such a probe last failed, in unix ms
 }
 
 const viewerShards = 64

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/actors/internal/write"
+	"rollcall/internal/base/online"
 	"rollcall/internal/base/order"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -28,8 +29,12 @@ func (u *user) onRemotePublish(ctx actor.Context, wire *messages.Publish) {
 func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 	now := u.owner.Now()
 	w := waiter{sender: ctx.Sender(), span: u.owner.Tracer.Child(m.Trace, write.SpanCommit, now)}
-	u.devices.holdLeases(now)
-	if u.devices.outdatedUpkeep(m, now) {
+	if w.statement = m.Statement.Gateway != "" && len(m.Mutations) == 1 && onlyLeases(m); w.statement {
+		u.onStatement(ctx, m, w, now)
+		return
+	}
+	var outdated bool
+	if outdated, w.signedOut = u.outdatedUpkeep(m); outdated {
 		u.unchanged(ctx, m, w)
 		return
 	}
@@ -39,7 +44,7 @@ func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 		w.reply(ctx, &messages.Published{Error: write.Status(err)})
 		return
 	}
-	u.devices.note(m, now)
+	u.devices.note(m)
 	w.received, w.refusal = m.Received, write.Status(err)
 	if m.Gateway != "" {
 		w.stamp = u.record.stampOf(m.Device)
@@ -54,6 +59,23 @@ func (u *user) onPublish(ctx actor.Context, m *write.Message) {
 		u.unchanged(ctx, m, w)
 	}
 	u.settle(now)
+}
+
+// outdatedUpkeep reports whether m is an obsolete message that an endpoint sent only to keep its session alive: a lease
+// renewal, or a repeat of the session. Such a publish is answered without changing the record.
+func (u *user) outdatedUpkeep(m *write.Message) (outdated, signedOut bool) {
+	if !m.Again && !onlyLeases(m) {
+		return false, false
+	}
+	if u.devices.movedOn(m.Device, m.Gateway, m.Attached) {
+		return true, false
+	}
+	e, _ := u.record.Get(presence.SessionKey(m.Device))
+	if !m.Again || m.Known.Version != 0 && e.Stamp.Compare(m.Known) < 0 {
+		return false, false
+	}
+	signedOut = e.Value == nil && e.Expires != 0 && !online.EndedByOwner(e) && m.Known.Version != 0
+	return signedOut || e.Value != nil && !online.Contested(e), signedOut
 }
 
 // publish applies a publish to the record and returns the commit that it needs.
@@ -78,14 +100,17 @@ func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) 
 	if err := cmp.Or(u.devices.admit(ms, m.Device, now), r.admitBlocks(ms, now), r.admitPlans(ms, now), r.admitCalendars(ms, now)); err != nil {
 		return nil, err
 	}
-	u.devices.complete(m, ms)
+	u.sessions.complete(m, ms)
 	r.noteUse()
-	f := &pendingCommit{replaced: r.choices(ms), clearsErased: r.clearsErased(ms)}
+	f := &pendingCommit{replaced: r.choices(ms), silent: r.clearsErased(ms)}
+	sessions, contested := u.sessions.count(), u.sessions.contested()
 	f.elements, err = r.Apply(ms, at, now)
 	if err != nil && (!errors.Is(err, presence.ErrNoSession) || len(ms) != 1 || ms[0].Op != presence.Clear) {
 		return nil, err
 	}
 	f.elements = r.leaveStamp(ms, at, f.elements)
+	u.sessions.published(m, sessions, now)
+	f.announceAlways = contested && !u.sessions.contested() // the other owner has announced the session's end
 	return f, err
 }
 
@@ -115,7 +140,7 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 	case ownerIsBehind && m.Again:
 		r.advance(known.Version, now)
 		return known, false, nil
-	case ownerIsBehind:
+	case ownerIsBehind, onlyLeases(m) && r.contests(m.Device):
 		return at, false, presence.ErrNoSession // this error makes the endpoint publish its session again
 	case onlyLeases(m):
 		return order.Successor(stored), false, nil
@@ -123,6 +148,11 @@ func (r *record) publishStamp(m *write.Message, ms []presence.Mutation, now time
 	return r.checkWrite(writeStampOf(m, stored, r.env.Seed), write.Stored{Stamp: stored, Floor: floor, HoldsWrite: func() bool {
 		return r.holds(ms, order.Successor(stored), now)
 	}})
+}
+
+func (r *record) contests(endpoint string) bool {
+	e, _ := r.Get(presence.SessionKey(endpoint))
+	return online.Contested(e)
 }
 
 // checkWrite is like write.Stamper.Check, but also refuses writes from before the user's erasure, and advances the
@@ -148,8 +178,10 @@ func (r *record) holds(ms []presence.Mutation, at presence.Stamp, now time.Time)
 		old, _ := r.Get(e.Key)
 		s, isSession := e.Value.(presence.Session)
 		if o, wasSession := old.Value.(presence.Session); isSession && wasSession {
-			s.LastActive, s.Known = o.LastActive, o.Known
-			e.Value = s
+			s.LastActive, s.Known, s.Statement = o.LastActive, o.Known, o.Statement
+			if e.Value = s; s.Leased {
+				e.Expires = old.Expires
+			}
 		}
 		return !sameContent(e, old)
 	})

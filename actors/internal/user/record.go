@@ -1,6 +1,7 @@
 package user
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/online"
 	"rollcall/internal/base/order"
 	"rollcall/internal/clusterdata/clusterhistory"
 	"rollcall/limit"
@@ -127,7 +129,6 @@ func (u *user) settle(now time.Time) {
 	u.keepErased()
 	u.endClearedPlans(now)
 	u.followRenames(now)
-	u.endLeases(now)
 	if ended := r.endSurplus(now); len(ended) > 0 { // a merge with another node's data can exceed the limit
 		u.commit(&pendingCommit{elements: ended})
 	}
@@ -144,7 +145,10 @@ func (u *user) settle(now time.Time) {
 	if until := u.announceDeferred(now); !until.IsZero() && (next.IsZero() || until.Before(next)) {
 		next = until
 	}
-	if next.IsZero() {
+	if at := u.inquire(now); !at.IsZero() && (next.IsZero() || at.Before(next)) {
+		next = at
+	}
+	if u.sessions.recount(u.watchers.hash); next.IsZero() || next.UnixMilli() >= unending {
 		u.owner.Wheel.Stop(&u.timer)
 		return
 	}
@@ -165,32 +169,6 @@ func (u *user) endClearedPlans(now time.Time) {
 	u.commit(&pendingCommit{elements: plans, byTime: true})
 }
 
-// endLeases commits the end of sessions whose lease has expired. If that were not stored, a restart would give them a
-// new grace period.
-func (u *user) endLeases(now time.Time) {
-	r := &u.record
-	// After the previous owner's death, a device whose gateway is unknown gets only the grace period. Its lease may be
-	// longer than that if it was loaded from disk or received from another node.
-	if u.devices.ownerDied(now) {
-		u.devices.shortenUnknownLeases(now, u.devices.leaseGrace(now))
-	}
-	u.devices.holdLeases(now)
-	u.devices.forgetEndings()
-	over := false
-	for _, e := range r.Kind(presence.KindSession) {
-		if s, ok := e.Value.(presence.Session); ok && s.Leased && !e.Live(now) {
-			u.devices.remember(e.Key, s)
-			u.devices.noteExpired(e)
-			over = true
-		}
-	}
-	if over {
-		r.noteUse()
-		ended := r.EndLeases(presence.Stamp{Version: r.clock.Next(now), Node: u.owner.Seed}, now)
-		u.commit(&pendingCommit{elements: ended, byTime: true})
-	}
-}
-
 // endActivity commits that devices have become idle. If that were not stored, a restart would show them as active.
 func (u *user) endActivity(now time.Time) {
 	r := &u.record
@@ -204,7 +182,7 @@ func (u *user) endActivity(now time.Time) {
 func (u *user) announceDeferred(now time.Time) (until time.Time) {
 	r, w := &u.record, &u.watchers
 	switch {
-	case w.deferred == 0:
+	case w.deferred == 0, u.sessions.contested() && !r.withheld():
 	case u.awaitDevices(now) && !r.withheld():
 		return u.owner.GraceEnd(r.id.Shard())
 	case r.pending != nil: // this is called again after the commit
@@ -232,7 +210,7 @@ type pendingCommit struct {
 	announceAlways bool  // announce the state even if it has not visibly changed
 	raises         bool  // the commit repeats an outranked state
 	erases         bool  // the commit is an erasure, so the state loses its last-seen time
-	clearsErased   bool  // the commit only clears what an erasure has removed, so it needs no history entry
+	silent         bool  // the commit only has statements, or clears what an erasure has removed, so it needs no history entry
 	wholeRecord    bool  // elements contains the entire record
 	byTime         bool  // the commit holds only time-driven changes and no publish
 	cause          cause // the oldest publish in this commit
@@ -244,6 +222,10 @@ type waiter struct {
 	span     *tracing.Span
 	stamp    presence.Stamp   // the stamp of the device's session, if the sender is an endpoint
 	refusal  *messages.Status // if set, the publish was refused, and only its stamp is stored to keep older writes out
+
+	session   *messages.Element // see messages.Published
+	signedOut bool              // likewise
+	statement bool              // the sender has made a statement, and no publish
 }
 
 // cause identifies the publish that led to a change. It is zero for a time-driven change.
@@ -254,12 +236,12 @@ type cause struct {
 
 func (w *waiter) answer(v presence.Version, s presence.State, copies int) *messages.Published {
 	if w.refusal != nil {
-		return &messages.Published{Error: w.refusal}
+		return &messages.Published{Error: w.refusal, Session: w.session}
 	}
 	s.Since = 0
 	return &messages.Published{
 		Version: uint64(v), State: messages.FromState(s), Copies: uint32(copies),
-		Stamp: uint64(w.stamp.Version), StampNode: w.stamp.Node,
+		Stamp: uint64(w.stamp.Version), StampNode: w.stamp.Node, Session: w.session, SignedOut: w.signedOut,
 	}
 }
 
@@ -299,7 +281,7 @@ func (u *user) commit(f *pendingCommit) {
 		r.queued.adopted = append(r.queued.adopted, f.adopted...)
 		r.queued.announceAlways = r.queued.announceAlways || f.announceAlways
 		r.queued.erases = r.queued.erases || f.erases
-		r.queued.clearsErased = r.queued.clearsErased && f.clearsErased
+		r.queued.silent = r.queued.silent && f.silent
 		r.queued.byTime = r.queued.byTime && f.byTime
 		if r.queued.cause.received == 0 {
 			r.queued.cause = f.cause
@@ -307,7 +289,6 @@ func (u *user) commit(f *pendingCommit) {
 		return
 	}
 	now := u.owner.Now()
-	u.devices.holdLeases(now)
 	r.Compact(now, keepCleared)
 	if cleared := r.ClearErased(); len(cleared) > 0 { // a handoff can bring a marker without tombstones, or elements from before it
 		f.elements, f.choices = append(f.elements, cleared...), append(f.choices, choicesOf(cleared)...)
@@ -339,6 +320,12 @@ func (u *user) commit(f *pendingCommit) {
 		// Use the cluster's latest time and not the local one. Viewers may already have the version of a policy that
 		// was set on a node whose clock is ahead.
 		f.version = r.clock.Next(u.owner.Latest(now))
+	}
+	if u.sessions.count() > 0 && (next.IsZero() || next.UnixMilli() >= unending) {
+		next = now.Add(env.LeaseTime) // any time makes the next owner activate the user
+	}
+	for i, e := range f.elements {
+		f.elements[i] = u.sessions.export(e, now)
 	}
 	r.pending = f
 	u.owner.Store.Commit(persistence.Commit{
@@ -379,7 +366,9 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 func (u *user) acknowledge(ctx actor.Context, f *pendingCommit, copies int) {
 	now := u.owner.Now()
 	for _, w := range f.waiters {
-		u.owner.Metrics.Publishes.Inc()
+		if !w.statement {
+			u.owner.Metrics.Publishes.Inc()
+		}
 		if w.received > 0 {
 			u.owner.Metrics.Committed.Observe(now.Sub(time.Unix(0, w.received)).Seconds())
 		}
@@ -429,7 +418,7 @@ func (u *user) historyOf(f *pendingCommit, changed []presence.Element, now time.
 	if len(f.choices) > 0 { // favourites explain no presence
 		changed = slices.DeleteFunc(slices.Clone(changed), func(e presence.Element) bool { return e.Key.Favourite() })
 	}
-	if !u.owner.KeepsHistory || r.policy().History == 0 || id == r.version && (len(changed) == 0 || f.clearsErased) {
+	if !u.owner.KeepsHistory || r.policy().History == 0 || id == r.version && (len(changed) == 0 || f.silent) {
 		return nil
 	}
 	// For a user who has not opted in, the history records only the moment at which the user stopped being shown.
@@ -491,12 +480,19 @@ func entriesAround(c presence.Calendar, now time.Time) presence.Calendar {
 
 func (u *user) addSource(m *messages.Sources, e presence.Element) {
 	if kind, endpoint := e.Key.Split(); kind == presence.KindSession {
+		now, gateway := u.owner.Now(), online.StatementOf(e).Gateway
 		if h := u.devices.find(endpoint); h != nil {
-			m.Gateways = append(m.Gateways, make([]string, len(m.Elements)-len(m.Gateways))...)
-			m.Gateways = append(m.Gateways, topology.NodeOf(h.gateway.name))
+			gateway = cmp.Or(gateway, h.gateway.name)
 		}
-		if end := u.devices.endings.find(endpoint); end != nil {
+		if gateway != "" {
+			m.Gateways = append(m.Gateways, make([]string, len(m.Elements)-len(m.Gateways))...)
+			m.Gateways = append(m.Gateways, topology.NodeOf(gateway))
+		}
+		if end := u.sessions.ending(e, now); end != nil {
 			m.Endings = append(m.Endings, end)
+		}
+		if e = u.sessions.export(e, now); online.StatementOf(e) != (presence.Statement{}) {
+			e = online.With(e, presence.Statement{})
 		}
 	}
 	m.Elements = append(m.Elements, messages.FromElement(e))

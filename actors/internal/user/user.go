@@ -1,7 +1,8 @@
 // Package user implements the user actor, the only writer of one user's presence and watch lists.
 //
-// The actor coordinates four parts. The record holds the sources, the committed state and the pending
-// commits, and knows no other part. The devices track the gateway and lease of each session. The watchers
+// The actor coordinates five parts. The record holds the sources, the committed state and the pending
+// commits, and knows no other part. The sessions decide which devices are online, and the devices track
+// their connections and rates. The watchers
 // are the endpoints that receive the user's changes. The watch lists are the stored lists of the user's
 // own endpoints.
 //
@@ -19,6 +20,7 @@ import (
 	"rollcall/actors/internal/handoff"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
+	"rollcall/internal/base/online"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
@@ -35,6 +37,7 @@ type user struct {
 	mailbox *cluster.Mailbox
 
 	record   record
+	sessions sessions
 	devices  devices
 	watchers watchers
 	lists    *watchLists // nil while no list request is in progress
@@ -82,7 +85,8 @@ type (
 func (o *Owner) Spawn(a cluster.Address, m *cluster.Mailbox) actor.Actor {
 	u := &user{owner: o, mailbox: m, stalls: o.Stalls.Count()}
 	u.record = record{env: o.Env, writes: o.Writes, id: a.ID}
-	u.devices = devices{record: &u.record, gateways: &o.gateways, grace: &o.grace}
+	u.devices = devices{record: &u.record, gateways: &o.gateways}
+	u.sessions = sessions{record: &u.record, holders: &o.holders}
 	u.watchers = watchers{record: &u.record, processes: &o.gateways, mailbox: m, hash: a.ID.Hash()}
 	u.timer.Target = u
 	return u
@@ -99,6 +103,7 @@ func (u *user) Receive(ctx actor.Context) {
 	case *actor.Stopping:
 		u.stopTimers()
 		u.watchers.releaseAll()
+		u.sessions.setCounted(nil)
 	case loadDone:
 		u.onLoaded(ctx, m)
 	case handoff.Request:
@@ -124,7 +129,9 @@ func (u *user) whenLoaded(ctx actor.Context) {
 	case *messages.Publish:
 		u.onRemotePublish(ctx, m)
 	case *messages.Renewal:
-		u.onRenewal(m)
+		u.onRenewal(ctx, m)
+	case *inquiry:
+		u.onInquiryDone(m)
 	case commitDone:
 		u.onCommitted(ctx, m)
 	case *messages.Register:
@@ -158,13 +165,12 @@ func (u *user) whenLoaded(ctx actor.Context) {
 		u.onOthersAnswered(m)
 	case gatewaysLost:
 		u.watchers.drop(func(g *gateway) bool { return slices.Contains(m.names, g.name) })
-		if now := u.owner.Now(); u.devices.onGatewaysLost(&m, now) {
-			u.settle(now)
+		u.loseLeases(m.names)
+		if u.devices.forget(m.names); u.sessions.count() > 0 {
+			u.settle(u.owner.Now())
 		}
 	case *forgetGateway:
-		if m.shards.Has(u.record.id.Shard()) {
-			u.watchers.drop(func(g *gateway) bool { return g.name == m.name })
-		}
+		u.onDigestDiffers(m)
 	case tick:
 		u.settle(u.owner.Now())
 	case paceTick:
@@ -174,13 +180,24 @@ func (u *user) whenLoaded(ctx actor.Context) {
 	}
 }
 
+func (u *user) onDigestDiffers(m *forgetGateway) {
+	switch {
+	case !m.shards.Has(u.record.id.Shard()):
+	case m.sessions:
+		u.sessions.doubt(u.owner.Now())
+		u.settle(u.owner.Now())
+	default:
+		u.watchers.drop(func(g *gateway) bool { return g.name == m.name })
+	}
+}
+
 // handleList passes a message to the watch lists, which exist only while a request is in progress.
 func (u *user) handleList(ctx actor.Context) {
 	if u.lists == nil {
 		u.lists = &watchLists{record: &u.record, devices: &u.devices, mailbox: u.mailbox, disk: u.owner.Store, host: u.owner.HostSubscription}
 	}
-	if u.loading == nil {
-		u.devices.holdLeases(u.owner.Now()) // the answer to a hello says whether the device has a session
+	if m, ok := ctx.Message().(*messages.Subscribe); ok && u.sessions.onHello(m, u.owner.Now()) {
+		u.settle(u.owner.Now())
 	}
 	u.lists.handle(ctx)
 	if len(u.lists.changes) == 0 {
@@ -225,7 +242,7 @@ func (u *user) onRegister(m *messages.Register) {
 // awaitDevices reports whether an announcement should be delayed because the user may be online without this owner
 // knowing it yet. A new owner waits for a grace period, so that watchers do not see a false Offline.
 func (u *user) awaitDevices(now time.Time) bool {
-	return now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (!u.devices.anyAlive(now) || u.record.pending != nil)
+	return u.sessions.contested() || now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (u.sessions.count() == 0 || u.record.pending != nil)
 }
 
 // onRecheck applies changes that are due by now, and those of the directory. If m names a tenant, that tenant's policy has changed, so it also
@@ -258,6 +275,8 @@ func (u *user) whileLoading(ctx actor.Context) {
 		// The commit began before this read did. At most one commit is in flight, so its result is queued regardless of
 		// MaxWaiting.
 		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
+	case *inquiry:
+		u.sessions.quietTo = 0 // every read ends with a new doubt
 	case movedOn:
 		u.record.renames.moving = false // followRenames begins anew after the read
 	case cluster.Idle, *messages.Recheck: // discarded, because every read ends with a check for changes and of the views
@@ -319,9 +338,9 @@ func (u *user) become(l persistence.Loaded, now time.Time) {
 		r.state = r.unpublished()
 	}
 	r.maybeLost = r.maybeLost || u.owner.Strict()
-	until := u.devices.leaseGrace(now)
-	r.GraceLeases(until)
-	r.GraceActivity(r.state, now, until, r.policy().Rules.IdleAfter)
+	for e := range u.sessions.all() {
+		*e = u.sessions.imported(*e, r.state, now)
+	}
 	r.clock.Observe(max(r.Newest(), r.version))
 	u.watchers.recheck()
 	if r.version > before {
@@ -399,10 +418,9 @@ func awaitsRefresh(msg any) bool {
 
 // onIdle stops the actor if it has no watchers, no work in progress and no time-driven change ahead.
 func (u *user) onIdle() {
-	u.endLeases(u.owner.Now())
 	u.raiseVersion(u.owner.Now())
 	_, next := u.record.aggregate(u.owner.Now())
-	if len(u.watchers.gateways) > 0 || !next.IsZero() || u.record.pending != nil || u.lists != nil || u.handoff != nil || u.record.renames != (renames{}) {
+	if len(u.watchers.gateways)+u.sessions.count() > 0 || !next.IsZero() || u.record.pending != nil || u.lists != nil || u.handoff != nil || u.record.renames != (renames{}) {
 		return
 	}
 	if u.mailbox.CloseIfEmpty() {
@@ -421,10 +439,16 @@ func (u *user) tryHandoff() {
 	}
 	a := &messages.Adopt{
 		Version: uint64(u.record.version), State: messages.FromState(u.record.state), Told: uint64(u.watchers.announced),
-		Registrations: u.watchers.registrations(), Endings: u.devices.endings.all(), Reported: u.record.assumedSessions(),
+		Registrations: u.watchers.registrations(), Reported: u.record.assumedSessions(),
 	}
+	now := u.owner.Now()
 	for _, e := range u.record.Elements() {
-		a.Elements = append(a.Elements, messages.FromElement(e))
+		a.Elements = append(a.Elements, messages.FromElement(u.sessions.export(e, now)))
+	}
+	for e := range u.sessions.all() {
+		if end := u.sessions.ending(*e, now); end != nil {
+			a.Endings = append(a.Endings, end)
+		}
 	}
 	for _, h := range u.devices.connected {
 		a.Hosts = append(a.Hosts, &messages.Host{Endpoint: h.endpoint, Gateway: h.gateway.name, Attached: h.attachedAt})
@@ -437,10 +461,10 @@ func (u *user) leave(a *messages.Adopt) {
 	u.stopTimers()
 	now := u.owner.Now()
 	u.owner.grace.handedOverAt.Store(now.UnixMilli())
-	if u.devices.anyAlive(now) {
+	if u.sessions.setCounted(nil); u.sessions.count() > 0 {
 		// If the new owner stalls, this node stands in with its stored copy. After a partition, that may have the
 		// session's end from the other side, so the devices need time to report.
-		u.owner.grace.until[u.record.id.Shard()].Store(now.Add(renewalTimeout).UnixMilli())
+		u.owner.grace.until[u.record.id.Shard()].Store(now.Add(online.AnswerTime).UnixMilli())
 	}
 	u.handoff <- handoff.State{Known: a, Release: u.watchers.detach()}
 	u.handoff = nil

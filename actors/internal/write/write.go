@@ -252,6 +252,8 @@ type Origin struct {
 	Again    bool           // the endpoint is re-sending its session, which applies only if the owner has none or one older than Known
 	Known    presence.Stamp // the stamp under which the renewed or repeated session is stored; zero if unknown
 	Ending   endcause.Cause // why the device is absent; zero if it is present or the cause is unknown
+
+	Statement presence.Statement // zero if the gateway runs an earlier release, or the publish does not concern the session
 }
 
 // Message builds the *Message for the user's actor with the given stamp. p.Message can be passed as a Request.
@@ -297,7 +299,7 @@ type Message struct {
 	Received  int64 // when the front end received the publish, in unix ns
 	Origin
 	Trace string               // W3C traceparent; empty if the publish is not traced
-	Write *messages.WriteStamp // nil for a lease renewal, and from a gateway of an earlier release
+	Write *messages.WriteStamp // nil for a statement or a renewal, and from a gateway of an earlier release
 }
 
 // Wire returns the message as a *messages.Publish.
@@ -305,6 +307,7 @@ func (m *Message) Wire() proto.Message {
 	wire := &messages.Publish{
 		Device: m.Device, Received: m.Received, Gateway: m.Gateway, Attached: m.Attached, Id: m.ID, Again: m.Again,
 		Trace: m.Trace, Write: m.Write, Stamp: uint64(m.Known.Version), StampNode: m.Known.Node, Ending: uint32(m.Ending),
+		Statement: messages.FromStatement(m.Statement),
 	}
 	for _, x := range m.Mutations {
 		wire.Mutations = append(wire.Mutations, messages.FromMutation(x))
@@ -318,7 +321,7 @@ func FromWire(wire *messages.Publish) (m *Message, err error) {
 		Mutations: make([]presence.Mutation, len(wire.Mutations)), Device: wire.Device, Received: wire.Received, Trace: wire.Trace, Write: wire.Write,
 		Origin: Origin{
 			Gateway: wire.Gateway, Attached: wire.Attached, ID: wire.Id, Again: wire.Again, Ending: endcause.FromWire(wire.Ending),
-			Known: presence.Stamp{Version: presence.Version(wire.Stamp), Node: wire.StampNode},
+			Known: presence.Stamp{Version: presence.Version(wire.Stamp), Node: wire.StampNode}, Statement: messages.ToStatement(wire.Statement),
 		},
 	}
 	for i, x := range wire.Mutations {
@@ -359,7 +362,7 @@ const (
 	SpanDeliver = "deliver" // at each gateway with watchers, until the update is sent to the first one
 )
 
-// Trace starts the trace of a client's publish for user u. Lease renewals are not traced.
+// Trace starts the trace of a client's publish for user u. Statements are not traced.
 func (p *Outgoing) Trace(ctx context.Context, tracer *tracing.Tracer, u presence.UserID) {
 	if p.Span = tracer.Begin(ctx, SpanPublish, p.Received); p.Span != nil {
 		p.Span.SetString("rollcall.tenant", u.Tenant.String())

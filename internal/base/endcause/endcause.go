@@ -1,11 +1,11 @@
 // Package endcause names the reasons for which a device's session ends without a sign-out.
 //
-// A front end or an endpoint knows why a connection ended, and the endpoint reports that with the device's shortened
-// lease. The user's owner adds the loss of a gateway, and records the cause in the history when the lease runs out.
+// A front end or an endpoint knows why a connection ended, and the endpoint reports that in its
+// statement. The user's owner adds the loss of a gateway, and records the cause in the history when the session ends.
 // The cause explains a presence and never affects it.
 package endcause
 
-// Cause is the reason why a device stopped renewing its session.
+// Cause is the reason why a device is absent.
 type Cause uint8
 
 // The values of Cause. They are sent between nodes and stored in the history, so new ones go at the end.

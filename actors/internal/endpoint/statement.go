@@ -1,0 +1,225 @@
+package endpoint
+
+import (
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/interest"
+	"rollcall/cluster"
+	"rollcall/internal/base/online"
+	"rollcall/messages"
+	"rollcall/presence"
+	"rollcall/shard"
+	"rollcall/wheel"
+)
+
+// maxRetryDoublings bounds the back-off of a statement that is not acknowledged.
+const maxRetryDoublings = 3
+
+// Messages that are posted to an endpoint.
+type (
+	// restate asks for the endpoint's statement, at some time within spread.
+	restate struct{ spread time.Duration }
+	// inquired tells an endpoint that an owner has its device's session.
+	inquired struct{ contested bool }
+	// stated is the owner's answer to a statement.
+	stated struct {
+		word    presence.Statement
+		session *messages.Element
+		err     error
+	}
+)
+
+// word returns what the endpoint says of its device. Any goroutine may call it.
+func (d *deviceSession) word() presence.Statement {
+	if w := d.statement.Load(); w != nil {
+		return *w
+	}
+	return presence.Statement{}
+}
+
+// revise derives the endpoint's statement from its connection, and reports whether it has changed.
+//
+// The departure of a device that a shutdown sends away is stated only at the end of its grace. If this gateway is gone by
+// then, the device gets the grace of a lost gateway, which after a stop of all nodes begins when they run again.
+func (d *deviceSession) revise() bool {
+	e, c := d.endpoint, &d.endpoint.client
+	now, old := e.gw.Now(), d.word()
+	at := e.gw.Latest(now)
+	w := presence.Statement{Gateway: e.gw.Node.Name, Opened: c.openedAt, At: old.At, Cause: uint8(c.ending())}
+	switch rest := c.graceEnd(now).Sub(now) - SilentCheckEvery; {
+	case !c.absent() && c.conn != nil:
+		d.keptUntil = 0
+	case !c.absent() && c.sentAway && !e.ended && rest > time.Millisecond:
+		d.stateAfter(rest)
+	case old.Until != 0 && d.keptUntil <= old.Until:
+		return false // the first departure counts
+	default:
+		w.Until = max(c.graceEnd(now).UnixMilli(), d.keptUntil) + at.Sub(now).Milliseconds()
+	}
+	if w == old {
+		return false
+	}
+	w.At = max(at.UnixMicro(), old.At+1)
+	d.statement.Store(new(w))
+	return true
+}
+
+// report tells the user's owner if the device has come or left.
+func (d *deviceSession) report() {
+	if d.revise() {
+		d.state()
+	}
+}
+
+// state sends the endpoint's statement, if its device has a session. It is repeated until it is acknowledged.
+func (d *deviceSession) state() {
+	e := d.endpoint
+	d.stateAt = 0
+	if d.revise(); !d.alive {
+		return
+	}
+	now := e.gw.Now()
+	m := presence.Mutation{Op: presence.Lease, Key: presence.SessionKey(e.key.ID), Expires: d.leaseExpiry(now)}
+	if used := d.lastUsed.Load(); used != 0 {
+		m.Value = presence.Session{LastActive: used}
+	}
+	p, word := d.publication(m, now), d.word()
+	if p.Statement = word; d.last != nil {
+		p.Known = d.last.stamp
+	}
+	e.gw.Node.Ask(cluster.User(e.key.User), p.Message(nil), env.RequestTimeout, func(a any, err error) {
+		answer, _ := a.(*messages.Published)
+		if err == nil {
+			err = answer.GetError().Err()
+		}
+		if err != nil && !errors.Is(err, messages.ErrNoSession) {
+			e.gw.CompareSessions() // the endpoint may end before it succeeds
+		}
+		e.mailbox.PostOwn(stated{word, answer.GetSession(), err})
+	})
+}
+
+// stateAfter makes the endpoint send its statement after a delay at the latest.
+func (d *deviceSession) stateAfter(delay time.Duration) {
+	if at := d.endpoint.gw.Now().Add(delay).UnixMilli(); d.alive && (d.stateAt == 0 || at < d.stateAt) {
+		d.stateAt = at
+	}
+}
+
+func (d *deviceSession) retryStatement() {
+	d.stateAfter(wheel.Jitter(online.RetryTime<<d.failures, uint64(d.endpoint.number)))
+	d.failures = min(d.failures+1, maxRetryDoublings)
+}
+
+func (d *deviceSession) onRestate(m restate) {
+	switch {
+	case !d.word().Here():
+	case m.spread == 0:
+		d.state()
+	default:
+		d.stateAfter(env.RegisterAgainWithin/4 + time.Duration(shard.SplitMix(uint64(d.endpoint.number))%uint64(m.spread)))
+	}
+}
+
+func (d *deviceSession) onStated(m stated) {
+	if m.session != nil && d.last == nil { // the device has published it through another gateway
+		if s, err := messages.ToElement(m.session); err == nil {
+			d.last = &publishedSession{Mutation: presence.Mutation{Op: presence.Put, Key: s.Key, Value: s.Value}, stamp: s.Stamp, stated: true}
+		}
+	}
+	switch {
+	case m.word != d.word():
+	case errors.Is(m.err, messages.ErrNoSession):
+		d.alive = d.alive && d.last != nil
+		d.prove()
+	case m.err != nil:
+		d.retryStatement()
+	default:
+		d.failures = 0
+	}
+}
+
+// inherit takes over a session that the device has published through another gateway. Most clients publish right after
+// their hello, which makes a statement of its own needless.
+func (d *deviceSession) inherit() {
+	if d.alive || d.last != nil {
+		return
+	}
+	if d.alive = true; d.word().Here() && !d.endpoint.gw.UsesLeases() {
+		d.stateAfter(online.RetryTime)
+		return
+	}
+	d.state()
+}
+
+func (d *deviceSession) onInquired(m inquired) {
+	if d.inherit(); m.contested {
+		d.prove()
+	}
+}
+
+// recount brings the gateway's checksum of sessions up to date.
+func (d *deviceSession) recount() {
+	e, word := d.endpoint, d.statement.Load()
+	if !d.alive || e.ended {
+		word = nil
+	}
+	if word == d.counted {
+		return
+	}
+	share := func(w *presence.Statement) uint64 {
+		if w == nil {
+			return 0
+		}
+		return interest.SessionShare(e.key.User.Hash(), *w)
+	}
+	e.gw.sessionSums.Change(e.key.User.Shard(), share(d.counted), share(word))
+	d.counted = word
+}
+
+// SessionSums returns the checksums of the sessions that are here at this gateway.
+func (g *Gateway) SessionSums() *interest.Sums { return &g.sessionSums }
+
+// Restate makes the endpoints of the shards' users repeat their statements.
+func (g *Gateway) Restate(shards shard.Set) {
+	g.Node.Go(func() {
+		all := g.endpoints.all()
+		m := restate{restateSpread(len(all) * shards.Len() / shard.Count)}
+		for _, e := range all {
+			if shards.Has(e.key.User.Shard()) {
+				e.mailbox.PostOwn(m)
+			}
+		}
+	})
+}
+
+// restateSpread returns the time over which a number of endpoints repeat their statements, since each may make an owner
+// load a user.
+func restateSpread(endpoints int) time.Duration {
+	const perSecond = 2000
+	return min(max(time.Duration(endpoints)*time.Second/perSecond, env.RegisterAgainWithin/2), online.AnswerTime)
+}
+
+// onInquiry answers an owner's questions. It runs among the actors, so a gateway whose actors hang gives no answer.
+func (g *Gateway) onInquiry(_ string, m *messages.SessionInquiry, reply func(proto.Message)) {
+	g.Node.Go(func() {
+		report := &messages.SessionReport{Gateway: g.Node.Name}
+		for i, q := range m.Questions {
+			u, err := messages.ToUser(q.User)
+			if e := g.endpoints.keyed(EndpointKey{User: u, ID: q.Endpoint}); err == nil && e != nil {
+				word := e.session.word()
+				report.Answers = append(report.Answers, &messages.SessionAnswer{
+					Question: uint32(i), Statement: messages.FromStatement(word), LastActive: e.session.lastUsed.Load(),
+				})
+				if word.Here() {
+					e.mailbox.PostOwn(inquired{q.Contested})
+				}
+			}
+		}
+		reply(report)
+	})
+}

@@ -1,0 +1,211 @@
+package endpoint_test
+
+import (
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/endpoint"
+	"rollcall/actors/internal/env"
+	"rollcall/cluster"
+	"rollcall/cluster/flapping"
+	"rollcall/internal/base/online"
+	"rollcall/internal/testkit"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+var defaultGrace = presence.DefaultPolicy(Home).Grace
+
+// held is a device at n1, whose user n2 owns and whose watcher is at n2.
+type held struct {
+	*Network
+	nodes           []*PeerNode
+	user            presence.UserID
+	device, watcher *Device
+}
+
+func whileHeld(t *testing.T, protocol uint32, story func(*testing.T, held)) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		s := held{Network: n, nodes: n.StartSpeaking(3, protocol), user: n.UserOn("n2", "user")}
+		s.device, s.watcher = s.nodes[0].Connect(s.user, "desk"), s.nodes[1].Connect(Bob, "desk")
+		s.device.PublishSession(1, presence.Busy, presence.ActInACall)
+		s.watcher.Add(s.user)
+		Wait(10 * time.Second)
+		s.watcher.Forget()
+		story(t, s)
+	})
+}
+
+// lose drops the envelopes that have a message of one of the types.
+func (s held) lose(types ...string) {
+	s.Losing(func(_, _ string, e *messages.Envelope) bool {
+		return slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return slices.Contains(types, r.Type[len("rollcall.v1."):]) })
+	})
+}
+
+// endsAfter checks that the user stays online for the given time, and is offline a second later.
+func (s held) endsAfter(d time.Duration) {
+	Wait(d - TickSlack)
+	s.watcher.NeverSaw(presence.Offline)
+	Wait(time.Second)
+	s.watcher.Wants(s.user, presence.Offline, presence.ActOffline)
+}
+
+func TestConnectedDeviceCostsNoMessages(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		for _, kind := range []string{"Publish", "SessionInquiry", "InterestReset"} {
+			sent, _ := s.CountSent(kind)
+			if Wait(online.MaxSilence / 2); sent.Load() != 0 {
+				t.Errorf("%d messages of the type %s were sent", sent.Load(), kind)
+			}
+		}
+		s.watcher.NeverSaw(presence.Offline)
+	})
+}
+
+func TestLostDepartureIsRepeated(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+		s.lose("Publish", "InterestDigest")
+		s.device.Link.Closed()
+		Wait(time.Second)
+		s.lose("InterestDigest")
+		s.endsAfter(defaultGrace - time.Second)
+	})
+}
+
+func TestDepartureOutlivesTheOwnerAndTheGateway(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+		s.watcher = s.nodes[2].Connect(Carol, "desk")
+		s.watcher.Add(s.user)
+		s.device.Link.Closed()
+		Wait(5 * time.Second)
+		s.KillNode("n1")
+		s.KillNode("n2")
+		s.Members("n3")
+		s.endsAfter(defaultGrace - 5*time.Second)
+	})
+}
+
+func TestLateStatementDoesNotKeepADeviceThatHasLeft(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		var late atomic.Pointer[messages.Publish]
+		s.Losing(func(_, _ string, e *messages.Envelope) bool {
+			for _, r := range e.Routed {
+				if m := new(messages.Publish); r.Type == "rollcall.v1.Publish" && m.UnmarshalVT(r.Body) == nil {
+					late.CompareAndSwap(nil, m)
+				}
+			}
+			return false
+		})
+		s.nodes[0].Cluster().Lost("n2")
+		Wait(10 * time.Second)
+		s.device.Link.Closed()
+		Wait(time.Second)
+		testkit.Must(t, s.nodes[0].Cluster().Tell(cluster.User(s.user), late.Load()))
+		s.endsAfter(defaultGrace - time.Second)
+	})
+}
+
+func TestOwnerAsksBeforeItEndsASession(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+		s.device.Link.Closed()
+		Wait(defaultGrace - time.Second)
+		s.lose("Publish", "Subscribe")
+		s.nodes[2].Connect(s.user, "desk")
+		Wait(3 * time.Second)
+		s.watcher.NeverSaw(presence.Offline)
+	})
+}
+
+// The endpoint has ended before any of its statements has arrived, and the link flaps.
+func TestDigestFindsADepartureThatNobodyRepeats(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+		s.Losing(func(from, _ string, _ *messages.Envelope) bool { return from == "n1" })
+		s.device.Link.Closed()
+		Wait(2 * endpoint.EndpointGrace)
+		for range flapping.Times {
+			s.nodes[1].Cluster().Suspect("n1", true)
+			s.nodes[1].Cluster().Suspect("n1", false)
+		}
+		s.watcher.NeverSaw(presence.Offline)
+		s.Losing(nil)
+		Wait(10 * time.Second)
+		s.watcher.Wants(s.user, presence.Offline, presence.ActOffline)
+	})
+}
+
+func TestGatewayThatOnlyGossipsIsLostUntilItAnswers(t *testing.T) {
+	testkit.Slow(t)
+	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+		s.Losing(func(from, _ string, _ *messages.Envelope) bool { return from == "n1" })
+		Wait(online.MaxSilence)
+		s.watcher.NeverSaw(presence.Offline)
+		Wait(90 * time.Second)
+		s.watcher.Wants(s.user, presence.Offline, presence.ActOffline)
+		s.Losing(nil)
+		Wait(10 * time.Second)
+		s.watcher.Wants(s.user, presence.Busy, presence.ActInACall)
+	})
+}
+
+// Each false Offline would add a commit and a fan-out to the overload.
+func TestBacklogEndsOnlyTheSessionsOfDevicesThatHaveLeft(t *testing.T) {
+	testkit.Slow(t)
+	for _, backlog := range []time.Duration{defaultGrace / 2, 50 * time.Second, 2 * time.Minute} {
+		whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+			s.Delay("n2", backlog)
+			Wait(5 * time.Minute)
+			s.watcher.NeverSaw(presence.Offline)
+			s.device.Link.Closed()
+			if Wait(defaultGrace + 5*time.Second); backlog > defaultGrace {
+				s.Delay("n2", 0)
+				Wait(backlog)
+			}
+			Wait(online.AnswerTime)
+			s.watcher.Wants(s.user, presence.Offline, presence.ActOffline)
+		})
+	}
+}
+
+func TestDeviceThatMovedToADeadGatewayGoesOffline(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		moved := &messages.Subscribe{Endpoint: "desk", Gateway: "dead", Attached: time.Now().UnixMilli()}
+		testkit.Must(t, s.nodes[1].Cluster().Tell(cluster.User(s.user), moved))
+		s.endsAfter(defaultGrace)
+	})
+}
+
+func TestLeasesAreRenewedBesideAnEarlierRelease(t *testing.T) {
+	whileHeld(t, env.StatementProtocol-1, func(t *testing.T, s held) {
+		sent, _ := s.CountSent("Publish")
+		if Wait(4 * env.RenewLeaseEvery); sent.Load() < 4 {
+			t.Errorf("%d renewals were sent", sent.Load())
+		}
+		s.device.Link.Closed()
+		s.endsAfter(defaultGrace)
+	})
+}
+
+func TestLeaseOfAnEarlierReleaseOutlastsALostRenewalButNotItsGateway(t *testing.T) {
+	whileHeld(t, env.StatementProtocol-1, func(t *testing.T, s held) {
+		s.device.Link.Closed()
+		Wait(time.Second)
+		gateway, attached := s.nodes[2].Self.Name(), time.Now().UnixMilli()
+		expiry := func() int64 { return time.Now().Add(env.LeaseTime + 5*time.Second).UnixMilli() }
+		lease := messages.FromMutation(presence.Mutation{Op: presence.Lease, Key: presence.SessionKey("desk"), Expires: expiry()})
+		first := &messages.Publish{Device: "desk", Gateway: gateway, Attached: attached, Mutations: []*messages.Mutation{lease}}
+		testkit.Must(t, s.nodes[2].Cluster().Tell(cluster.User(s.user), first))
+		for range 3 {
+			Wait(2 * env.RenewLeaseEvery)
+			one := &messages.Renewal{User: messages.FromUser(s.user), Endpoint: "desk", Attached: attached, Expires: expiry()}
+			testkit.Must(t, s.nodes[2].Cluster().TellNode("n2", &messages.Renewals{Gateway: gateway, Renewals: []*messages.Renewal{one}}))
+		}
+		Wait(time.Second)
+		s.KillNode("n3")
+		s.Members("n1", "n2")
+		s.endsAfter(defaultGrace)
+	})
+}

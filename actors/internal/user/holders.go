@@ -1,0 +1,90 @@
+package user
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/interest"
+	"rollcall/internal/base/online"
+)
+
+// LoginQueueMemory is how long an owner assumes that logins are still queued. An expected client comes back within that
+// time, even if it first spends its 15 s for a handshake on a node that does not answer.
+const LoginQueueMemory = 20 * time.Second
+
+// holders is what all users on this node know of the gateway processes that their sessions name.
+type holders struct {
+	env         *env.Env
+	loginsUntil atomic.Int64 // see online.Facts
+
+	mu     sync.RWMutex
+	byName map[string]*holder
+}
+
+type holder struct {
+	sums interest.Sums // over the sessions that are here at the gateway
+
+	mu      sync.Mutex
+	gateway online.Gateway
+}
+
+func (h *holder) update(change func(*online.Gateway)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	change(&h.gateway)
+}
+
+func (h *holder) lost() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.gateway.Lost
+}
+
+func (all *holders) now() int64 { return all.env.Latest(all.env.Now()).UnixMilli() }
+
+func (all *holders) of(name string) *holder {
+	all.mu.RLock()
+	h := all.byName[name]
+	all.mu.RUnlock()
+	if h != nil {
+		return h
+	}
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if h = all.byName[name]; h == nil {
+		h = &holder{}
+		h.gateway.List(all.env.IsMember(name), all.now())
+		all.byName[strings.Clone(name)] = h
+	}
+	return h
+}
+
+func (all *holders) hear(name string) {
+	now := all.now()
+	all.of(name).update(func(g *online.Gateway) { g.Hear(now) })
+}
+
+// review compares the gateways with the members, and reports whether one is newly lost. It forgets those whose sessions
+// have long ended.
+func (all *holders) review() (lost bool) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	now := all.now()
+	for name, h := range all.byName {
+		before, member := h.lost(), all.env.IsMember(name)
+		h.update(func(g *online.Gateway) { g.List(member, now) })
+		lost = lost || before == 0 && h.lost() != 0
+		if !member && now-h.lost() > online.MaxSilence.Milliseconds() {
+			delete(all.byName, name)
+		}
+	}
+	return lost
+}
+
+// NoteLoginsQueued records that some gateway keeps logins waiting.
+func (o *Owner) NoteLoginsQueued() {
+	o.holders.loginsUntil.Store(o.holders.now() + LoginQueueMemory.Milliseconds())
+}

@@ -1,0 +1,104 @@
+package user
+
+import (
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/write"
+	"rollcall/cluster"
+	"rollcall/cluster/topology"
+	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/online"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// Gateways of release 1.0.0 and earlier make no statements. Their sessions are leases, whose renewals are not stored. So
+// are the sessions that a program publishes without an endpoint. This file translates a lease into a statement that has
+// a deadline and no gateway.
+
+func (s *sessions) lease(e presence.Element, word presence.Statement, now time.Time) presence.Element {
+	word.Until += s.lead(now)
+	e.Expires = unending
+	return online.With(e, word)
+}
+
+// renewed returns the lease whose expiry the publish m has set. That of a present device outlasts a lost renewal.
+func (s *sessions) renewed(e presence.Element, m *write.Message, now time.Time) presence.Element {
+	word := presence.Statement{Opened: m.Attached, At: s.record.env.Latest(now).UnixMicro(), Until: e.Expires, Cause: uint8(m.Ending)}
+	if m.Gateway != "" && m.Ending == endcause.Unknown && e.Expires >= receivedAt(m).Add(env.LeaseTime).UnixMilli() {
+		word.Until += env.RenewLeaseEvery.Milliseconds()
+	}
+	return s.lease(e, word, now)
+}
+
+// storedLease gives a stored session a whole lease if it has no statement, or if an earlier release may have served the
+// device since.
+func (s *sessions) storedLease(e presence.Element, now time.Time) presence.Element {
+	switch until := now.Add(env.LeaseTime); {
+	case s.record.env.UsesLeases():
+		return s.lease(e, presence.Statement{Until: until.Add(env.RenewLeaseEvery).UnixMilli()}, now)
+	case online.StatementOf(e).Gateway == "":
+		return s.lease(e, presence.Statement{Until: max(until.UnixMilli(), e.Expires)}, now)
+	}
+	return e
+}
+
+// adoptedLease keeps the expiry that an owner of an earlier release has handed over.
+func (s *sessions) adoptedLease(e presence.Element, now time.Time) presence.Element {
+	if online.StatementOf(e) != (presence.Statement{}) {
+		return e
+	}
+	return s.lease(e, presence.Statement{Until: e.Expires}, now)
+}
+
+// endedLease gives a tombstone the stamp by which an earlier release tells an owner's end from a sign-out.
+func (s *sessions) endedLease(e presence.Element, now time.Time) presence.Element {
+	if r := s.record; r.env.UsesLeases() {
+		e.Stamp = presence.Stamp{Version: r.clock.Next(now), Node: r.env.Seed}
+	}
+	return e
+}
+
+// loseLeases makes the leases of lost gateways end with those gateways' grace.
+func (u *user) loseLeases(names []string) {
+	for _, h := range u.devices.connected {
+		if e := u.sessions.of(presence.SessionKey(h.endpoint)); e != nil && slices.Contains(names, h.gateway.name) {
+			if word := online.StatementOf(*e); word.Gateway == "" {
+				word.Gateway = h.gateway.name
+				*e = online.With(*e, word)
+			}
+		}
+	}
+}
+
+// onRenewals passes a gateway's batch of renewals on to the actors of their users.
+func (o *Owner) onRenewals(_ string, m *messages.Renewals, _ func(proto.Message)) {
+	for _, r := range m.Renewals {
+		r.Gateway = m.Gateway
+		u, err := messages.ToUser(r.User)
+		if err != nil || o.Node.Tell(cluster.User(u), r) != nil {
+			o.Metrics.Dropped.Inc()
+		}
+	}
+}
+
+// onRenewal applies a renewal like a publish. If the owner lacks the session, it asks for a publish, which it can refuse.
+func (u *user) onRenewal(ctx actor.Context, m *messages.Renewal) {
+	key, known := presence.SessionKey(m.Endpoint), presence.Stamp{Version: presence.Version(m.Known), Node: m.KnownNode}
+	if e := u.sessions.of(key); e != nil && !online.Contested(*e) && e.Stamp.Compare(known) >= 0 && online.StatementOf(*e).Cause == 0 {
+		u.onPublish(ctx, &write.Message{
+			Device: m.Endpoint, Received: u.owner.Now().UnixNano(), Origin: write.Origin{Gateway: m.Gateway, Attached: m.Attached},
+			Mutations: []presence.Mutation{{Op: presence.Lease, Key: key, Expires: m.Expires, Value: presence.Session{LastActive: m.LastActive}}},
+		})
+		return
+	}
+	again := &messages.RenewInFull{User: messages.FromUser(u.record.id), Endpoint: m.Endpoint}
+	if u.owner.Node.TellNode(topology.NodeOf(m.Gateway), again) != nil {
+		u.owner.Metrics.Dropped.Inc()
+	}
+}

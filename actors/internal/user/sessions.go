@@ -1,0 +1,313 @@
+package user
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/write"
+	"rollcall/internal/base/online"
+	"rollcall/internal/base/order"
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// unending is the expiry of every device's session in an actor's memory, in unix ms. Time alone ends no such session:
+// only onInquiryDone and the client's own writes do.
+const unending = 1 << 46
+
+// sessions applies the rules of package online to the sessions of a user's devices.
+type sessions struct {
+	record  *record
+	holders *holders
+
+	counted []heldSession   // what the sessions have added to their gateways' checksums
+	ended   *[]endedSession // oldest first; nil if there was none
+	doubtAt int64           // when to ask about sessions that no gateway has confirmed to this owner, in unix ms; or 0
+	quietTo int64           // no inquiry begins before this time, in unix ms; unending while one runs
+}
+
+type heldSession struct {
+	holder *holder
+	share  uint64
+}
+
+// all yields the sessions of the user's devices. The caller may change them in place.
+func (s *sessions) all() iter.Seq[*presence.Element] {
+	return func(yield func(*presence.Element) bool) {
+		list := s.record.Kind(presence.KindSession)
+		for i := range list {
+			if _, ok := online.SessionOf(list[i]); ok && !yield(&list[i]) {
+				return
+			}
+		}
+	}
+}
+
+// of returns the session with a key, or nil if no device has one.
+func (s *sessions) of(k presence.Key) *presence.Element {
+	for e := range s.all() {
+		if e.Key == k {
+			return e
+		}
+	}
+	return nil
+}
+
+func (s *sessions) count() (n int) {
+	for range s.all() {
+		n++
+	}
+	return n
+}
+
+// contested reports whether the owner waits for a device to answer a ping.
+func (s *sessions) contested() bool {
+	return slices.ContainsFunc(s.record.Kind(presence.KindSession), func(e presence.Element) bool {
+		return online.Contested(e) && online.AwaitsProof(e, s.facts(e))
+	})
+}
+
+func (s *sessions) facts(e presence.Element) online.Facts {
+	f := online.Facts{Grace: s.record.policy().Grace, LoginsUntil: s.holders.loginsUntil.Load()}
+	if name := online.StatementOf(e).Gateway; name != "" {
+		f.GatewayLost = s.holders.of(name).lost()
+	}
+	return f
+}
+
+// lead returns how many milliseconds the cluster's clock is ahead of this node's.
+func (s *sessions) lead(now time.Time) int64 { return s.record.env.Latest(now).Sub(now).Milliseconds() }
+
+// doubt makes the owner ask about the user's sessions by the given time, unless their gateway speaks first.
+func (s *sessions) doubt(by time.Time) { s.doubtAt = min(cmp.Or(s.doubtAt, unending), by.UnixMilli()) }
+
+// confirm records that a gateway has just spoken about one of the sessions.
+func (s *sessions) confirm(word presence.Statement) {
+	s.holders.hear(word.Gateway)
+	if s.doubtAt != 0 && s.count() == 1 {
+		s.doubtAt = 0
+	}
+}
+
+// hear applies a gateway's word on a device and on its last activity. It returns the commit that this needs, or nil.
+func (s *sessions) hear(e *presence.Element, word presence.Statement, lastActive int64, now time.Time) *pendingCommit {
+	r, before := s.record, e.Stamp
+	known, _ := online.SessionOf(*e)
+	if word.Compare(known.Statement) < 0 {
+		return nil
+	}
+	if lastActive != 0 && (known.Known != 0 || lastActive > known.LastActive) && !online.Contested(*e) {
+		used := presence.Mutation{
+			Op: presence.Lease, Key: e.Key, Expires: unending, Value: presence.Session{LastActive: lastActive}, IdleAfter: r.policy().Rules.IdleAfter,
+		}
+		_, _ = r.Apply([]presence.Mutation{used}, order.Successor(e.Stamp), now) // it fails only if there is no session
+	}
+	fades, store := e.Stamp != before, false
+	if *e, store = online.Hear(*e, word); !store && !fades {
+		return nil
+	}
+	r.clock.Observe(e.Stamp.Version)
+	return &pendingCommit{elements: []presence.Element{r.asReported(*e)}, silent: !fades}
+}
+
+// onStatement handles a gateway's statement, and answers once it is stored. ErrNoSession makes the gateway ping a client
+// that it holds, and publish the session again.
+func (u *user) onStatement(ctx actor.Context, m *write.Message, w waiter, now time.Time) {
+	e, word := u.sessions.of(presence.SessionKey(m.Device)), m.Statement
+	var f *pendingCommit
+	if e != nil {
+		told, _ := m.Mutations[0].Value.(presence.Session)
+		f = u.sessions.hear(e, word, told.LastActive, now)
+		u.devices.note(m)
+	}
+	current := e != nil && online.StatementOf(*e) == word
+	if current {
+		u.sessions.confirm(word)
+	}
+	if e == nil || current && word.Here() && (online.Contested(*e) || e.Stamp.Compare(m.Known) < 0) {
+		w.refusal = write.Status(presence.ErrNoSession)
+	}
+	if current && m.Known.Version == 0 && word.Here() {
+		w.session = messages.FromElement(*e)
+	}
+	if f == nil {
+		u.unchanged(ctx, m, w)
+	} else {
+		f.waiters = []waiter{w}
+		u.commit(f)
+	}
+	u.settle(now)
+}
+
+// onHello lets a session follow its device to a new connection, until that gateway's statement arrives. It reports
+// whether the session has changed.
+func (s *sessions) onHello(m *messages.Subscribe, now time.Time) bool {
+	e := s.of(presence.SessionKey(m.Endpoint))
+	if e == nil || m.Gateway == "" || m.End || s.record.env.UsesLeases() {
+		return false
+	}
+	word := presence.Statement{Gateway: m.Gateway, Opened: m.Attached}
+	if *e, _ = online.Hear(*e, word); online.StatementOf(*e) != word {
+		return false
+	}
+	s.doubt(now.Add(online.AnswerTime))
+	return true
+}
+
+// complete fills in the parts of the mutations that only the owner knows: the tenant's idle timeout, the device's last
+// activity, and the statement that holds.
+func (s *sessions) complete(m *write.Message, ms []presence.Mutation) {
+	for i := range ms {
+		x := &ms[i]
+		x.IdleAfter = s.record.policy().Rules.IdleAfter
+		v, ok := x.Value.(presence.Session)
+		if !ok {
+			continue
+		}
+		e, _ := s.record.Get(x.Key)
+		known, there := e.Value.(presence.Session)
+		if x.Op == presence.Lease && there && known.LastActive > receivedAt(m).UnixMilli() {
+			x.Value = nil // the owner knows of later activity
+			continue
+		}
+		if x.Repeat && !there && v.LastActive == 0 {
+			v.LastActive = s.lastUsed(x.Key, v)
+		}
+		if v.Statement = (presence.Statement{}); v.Leased && m.Statement.Gateway != "" && x.Key == presence.SessionKey(m.Device) {
+			// The client's newest write proves its connection, even one that a slow clock makes look older.
+			v.Statement, x.Expires = m.Statement, unending
+			if old := known.Statement; old.Gateway == m.Gateway && old.Compare(m.Statement) > 0 {
+				v.Statement = old
+			}
+		}
+		x.Value = v
+	}
+}
+
+// published completes the sessions after a publish was applied. before is how many there were.
+func (s *sessions) published(m *write.Message, before int, now time.Time) {
+	list := s.record.Kind(presence.KindSession)
+	for i, e := range list {
+		switch v, ok := online.SessionOf(e); {
+		case e.Value == nil:
+			list[i] = s.export(e, now)
+		case !ok, online.Contested(e):
+		case e.Expires != unending:
+			list[i] = s.renewed(e, m, now)
+		case s.count() > before && s.record.env.Latest(now).Sub(time.UnixMilli(e.Stamp.Version.Millis())) >= online.AnswerTime:
+			s.doubt(now) // the departure may have overtaken this publish, and found no session
+		case v.Statement == m.Statement && m.Gateway != "":
+			s.confirm(m.Statement)
+		}
+	}
+}
+
+// export returns an element as it is stored and sent: a device's session expires at its deadline, or after a lease if it
+// has none. Earlier releases go by that expiry.
+func (s *sessions) export(e presence.Element, now time.Time) presence.Element {
+	if e.Expires != unending || e.Key.Kind() != presence.KindSession {
+		return e
+	}
+	e.Expires = now.Add(env.LeaseTime + env.PingEvery).UnixMilli()
+	if deadline := online.Deadline(e, s.facts(e)); deadline != 0 {
+		e.Expires = max(deadline-s.lead(now), now.UnixMilli()+1)
+	}
+	return e
+}
+
+// imported is the inverse of export, for a stored session. Activity is not stored, so the fade is postponed until the
+// gateway has reported it. shown is the state that was stored with the session.
+func (s *sessions) imported(e presence.Element, shown presence.State, now time.Time) presence.Element {
+	if _, ok := online.SessionOf(e); !ok {
+		return e
+	}
+	var one presence.Record
+	e = s.storedLease(e, now)
+	e.Expires = unending
+	one.Merge(e)
+	one.GraceActivity(shown, now, now.Add(env.LeaseTime).UnixMilli(), s.record.policy().Rules.IdleAfter)
+	s.doubt(now.Add(online.AnswerTime))
+	return one.Elements()[0]
+}
+
+// mergeStored merges a stored copy of a session or of its tombstone, and returns what must be stored to correct it.
+func (s *sessions) mergeStored(e presence.Element, shown presence.State, now time.Time) []presence.Element {
+	r, own := s.record, s.of(e.Key)
+	if own != nil && own.Stamp == e.Stamp && e.Value != nil && online.StatementOf(e).Gateway == "" {
+		return nil // a stored lease says nothing new
+	}
+	if e = s.imported(e, shown, now); own == nil {
+		if deadline := online.Deadline(e, s.facts(e)); deadline != 0 && deadline <= r.env.Latest(now).UnixMilli() {
+			e = online.End(e, deadline-s.lead(now)) // a device that is gone must not appear for the time of an inquiry
+		}
+		r.merge(e, now)
+		return nil
+	}
+	merged, corrected := online.Merge(*own, e, r.policy().Rules.IdleAfter)
+	r.advance(merged.Stamp.Version, now)
+	if *own = merged; !corrected {
+		return nil
+	}
+	return []presence.Element{merged}
+}
+
+// adopt merges an element of the kind session from the previous owner's memory. It reports whether the result is new.
+func (s *sessions) adopt(e presence.Element, m *messages.Adopt, now time.Time) (_ presence.Element, store bool) {
+	r := s.record
+	own, _ := r.Get(e.Key)
+	shown, other := own, e
+	if v, ok := online.SessionOf(e); ok {
+		v.Known = m.Reported[string(e.Key)]
+		e.Value = v
+		shown, other = s.adoptedLease(e, now), own
+		shown.Expires = unending
+		s.adoptLoss(shown, m.Endings, now)
+	} else if s.of(e.Key) == nil {
+		return e, r.merge(e, now)
+	}
+	merged, _ := online.Merge(shown, other, r.policy().Rules.IdleAfter)
+	r.Drop(func(old presence.Element) bool { return old.Key == e.Key })
+	r.merge(merged, now)
+	return merged, merged.Stamp != own.Stamp && !online.Contested(merged)
+}
+
+// keepOffline expires the contested sessions of a user who is shown as offline, until their devices have answered.
+func (s *sessions) keepOffline(now time.Time) {
+	for e := range s.all() {
+		if s.record.state.Availability == presence.Offline && online.Contested(*e) && online.StatementOf(*e).Gateway != "" {
+			e.Expires = now.UnixMilli()
+		}
+	}
+}
+
+// recount brings the gateways' checksums up to date.
+func (s *sessions) recount(hash uint64) {
+	var buffer [4]heldSession
+	held := buffer[:0]
+	for e := range s.all() {
+		if word := online.StatementOf(*e); word.Here() {
+			held = append(held, heldSession{s.holders.of(word.Gateway), interest.SessionShare(hash, word)})
+		}
+	}
+	s.setCounted(held)
+}
+
+func (s *sessions) setCounted(held []heldSession) {
+	if slices.Equal(held, s.counted) {
+		return
+	}
+	shard := s.record.id.Shard()
+	for _, h := range s.counted {
+		h.holder.sums.Change(shard, h.share, 0)
+	}
+	for _, h := range held {
+		h.holder.sums.Change(shard, 0, h.share)
+	}
+	s.counted = append(s.counted[:0], held...)
+}

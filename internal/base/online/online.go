@@ -1,0 +1,133 @@
+// Package online decides how long a device's session counts. It does no I/O and reads no clock.
+//
+// There are four rules. actors/DESIGN.md draws them and gives the reasons.
+//
+//  1. Only a gateway says whether its device is here or has left. The newest statement holds, and is stored ([Hear]).
+//  2. A session has one deadline: the end of the grace after its departure or its gateway's loss ([Deadline]).
+//  3. An owner's end of a session is a guess, which replaces only the copy that it has judged ([End]). An owner that
+//     still shows the session keeps it as contested ([Merge]), until the device has answered a ping or has left.
+//  4. An owner asks all gateways before it ends a session ([Due], [Ends]).
+//
+// All times are readings of the cluster's clock in Unix milliseconds, unless a comment says otherwise.
+package online
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"rollcall/presence"
+)
+
+const (
+	// AnswerTime is how long an owner waits for the word of a gateway.
+	AnswerTime = 3 * time.Second
+	// RetryTime is the least time after which a question or a statement is repeated.
+	RetryTime = time.Second
+	// MaxLoginWait is how long after its deadline a device may still be waiting to log in.
+	MaxLoginWait = time.Minute
+)
+
+// Facts are what an owner knows besides the session itself.
+type Facts struct {
+	Grace       time.Duration
+	GatewayLost int64 // when the session's gateway was lost; 0 while it is a member
+	LoginsUntil int64 // when the last login that some gateway has kept waiting is expected
+}
+
+// SessionOf returns the value of e if that is the session of a device.
+func SessionOf(e presence.Element) (presence.Session, bool) {
+	s, ok := e.Value.(presence.Session)
+	return s, ok && s.Leased
+}
+
+// StatementOf returns the statement of a device's session, and the zero statement for any other element.
+func StatementOf(e presence.Element) presence.Statement {
+	s, _ := SessionOf(e)
+	return s.Statement
+}
+
+// With returns the session e with another statement.
+func With(e presence.Element, word presence.Statement) presence.Element {
+	s, _ := SessionOf(e)
+	s.Statement = word
+	e.Value = s
+	return e
+}
+
+// Hear applies a gateway's statement to a session, and reports whether the result must be stored. The result's stamp is
+// then the next after that of e, so it replaces no later write of the client.
+//
+// A statement without a time is provisional: it is not stored, because the gateway is about to make the real one.
+func Hear(e presence.Element, word presence.Statement) (_ presence.Element, store bool) {
+	s, ok := SessionOf(e)
+	old := s.Statement
+	if !ok || word.Compare(old) <= 0 {
+		return e, false
+	}
+	same := old.At != 0 && old.Gateway == word.Gateway && old.Opened == word.Opened && old.Until == word.Until
+	if store = word.At != 0 && !same && !Contested(e); store {
+		e.Stamp.Version++
+	}
+	return With(e, word), store
+}
+
+// Deadline returns when a session stops counting, or 0 while its device is here.
+func Deadline(e presence.Element, f Facts) int64 {
+	word := StatementOf(e)
+	end := word.Until
+	if end != 0 && word.Gateway != "" && Contested(e) {
+		end -= f.Grace.Milliseconds() // the other owner has given it its grace
+	}
+	if lost := f.GatewayLost + f.Grace.Milliseconds(); f.GatewayLost != 0 {
+		end = min(cmp.Or(end, lost), lost)
+	}
+	if end == 0 {
+		return 0
+	}
+	return max(end, min(f.LoginsUntil, end+MaxLoginWait.Milliseconds()))
+}
+
+// Due returns when the owner must next ask the gateways about a session, or 0 if it need not.
+func Due(e presence.Element, f Facts, now int64) int64 {
+	if AwaitsProof(e, f) {
+		return now
+	}
+	return Deadline(e, f)
+}
+
+// AwaitsProof reports whether a session is contested, and its gateway can settle that.
+func AwaitsProof(e presence.Element, f Facts) bool {
+	return Contested(e) && f.GatewayLost == 0 && StatementOf(e).Here()
+}
+
+// Inquiry is a question about a session that all gateways have answered, or have had time to.
+type Inquiry struct {
+	Began  int64
+	About  presence.Statement // the session's statement at that time
+	Denied bool               // the gateway that had made that statement does not know the device
+}
+
+// Ends reports whether a session ends, once the answers to an inquiry have been applied with Hear.
+func Ends(e presence.Element, f Facts, q Inquiry) bool {
+	word, deadline := StatementOf(e), Deadline(e, f)
+	return deadline != 0 && deadline <= q.Began || word.Here() && q.Denied && word == q.About
+}
+
+// guess is the node in the stamp of an owner's end of a session. It wins a tie with any real node.
+const guess = math.MaxUint64
+
+// End returns the tombstone of a session that an owner ends. at is read from the owner's own clock.
+func End(e presence.Element, at int64) presence.Element {
+	return presence.Element{Key: e.Key, Stamp: presence.Stamp{Version: e.Stamp.Version, Node: guess}, Expires: at}
+}
+
+// EndedByOwner reports whether the tombstone of a device's session comes from an owner, and not from a sign-out. Owners
+// of release 1.0.0 and earlier give it a stamp from after the session's expiry.
+func EndedByOwner(e presence.Element) bool {
+	return e.Value == nil && e.Expires != 0 && (e.Stamp.Node == guess || e.Stamp.Version.Millis() >= e.Expires)
+}
+
+// Contested reports whether e is a session that another owner has ended. It has the stamp of that end, so it replaces no
+// stored copy. Only a new write makes it an ordinary session again.
+func Contested(e presence.Element) bool { return e.Value != nil && e.Stamp.Node == guess }
