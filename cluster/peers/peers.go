@@ -18,6 +18,7 @@ import (
 
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/linknet"
 	"rollcall/internal/base/pause"
 	"rollcall/messages"
 	"rollcall/panics"
@@ -42,6 +43,8 @@ type Config struct {
 	// Met is called after the first connection to a member's process, because that connection proves the member's
 	// certificate valid. It is called again after the first reading of that process's clock. It must not block.
 	Met func()
+	// Network replaces TCP if it is not nil. Only this module can set it.
+	Network *linknet.Network
 }
 
 // Node receives the incoming messages and the events of Peers. *cluster.Node implements it. Its methods must not block.

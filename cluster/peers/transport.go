@@ -45,7 +45,7 @@ const (
 type transport struct {
 	peers      *Peers
 	name       string // this process's name
-	port       *remoting.Port
+	port       dataPort
 	handshaker *handshaker
 
 	stop context.CancelFunc
@@ -64,14 +64,28 @@ func newTransport(p *Peers) *transport {
 	return t
 }
 
-func (t *transport) open() (err error) {
+func (t *transport) openPort() (dataPort, error) {
 	c := &t.peers.config
-	t.port, err = remoting.Open(remoting.Config{
+	if c.Network != nil {
+		return openLinkPort(c.Network.Listener, t.handshaker), nil
+	}
+	return remoting.Open(remoting.Config{
 		System: c.System, Bind: c.Bind, Advertise: c.Advertise,
 		Version: Protocol, Window: maxUnacked, RetryMin: retryMin, RetryMax: retryMax,
 		Credentials: t.handshaker, Owner: t, Log: c.Log, Warnings: t.peers.warnings,
 	})
-	if err != nil {
+}
+
+// dial connects to the data port at addr.
+func (t *transport) dial(ctx context.Context, addr string) (net.Conn, error) {
+	if n := t.peers.config.Network; n != nil {
+		return n.Dial(ctx, addr)
+	}
+	return link.DialTCP(ctx, addr)
+}
+
+func (t *transport) open() (err error) {
+	if t.port, err = t.openPort(); err != nil {
 		t.handshaker.links.Close()
 		return err
 	}
@@ -84,7 +98,7 @@ func (t *transport) open() (err error) {
 func (t *transport) newLink(o *outbox) *link.Link {
 	return link.New(link.Config{
 		Addr: o.to.Addr, To: o.to.Name(), Version: Protocol, MaxBuffered: maxBuffered,
-		Warnings: t.peers.warnings, Panics: t.peers.panics,
+		Warnings: t.peers.warnings, Panics: t.peers.panics, Dial: t.dial,
 		Secure: func(ctx context.Context, addr string, raw net.Conn) (net.Conn, error) {
 			conn, _, err := t.handshaker.secure(ctx, addr, raw)
 			return conn, err

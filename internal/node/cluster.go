@@ -147,7 +147,7 @@ func (n *Node) join(c *Config) error {
 	}
 	self := n.identity.Self()
 	self.Addr = n.self.Addr
-	m.gossip, err = gossip.Start(gossip.Config{
+	m.gossip, err = n.host.StartGossip(gossip.Config{
 		Self: self, IsMember: n.identity.IsMember, Refuse: n.identity.Refuse, Cluster: c.Cluster.Name, Bind: c.Cluster.Gossip, Keys: keys,
 		Name: c.Name, Version: c.Build.Version, Advertise: c.Cluster.GossipAdvertise,
 		Join: c.Cluster.Join, Expect: c.Cluster.Expect, Met: c.Cluster.Met, MetFile: MetFile(c.Store.Dir),
@@ -287,7 +287,7 @@ func (n *Node) openPeers(c *Config) (*peers.Peers, error) {
 	return peers.Start(peers.Config{
 		System: n.actors.Cluster().System, Cluster: c.Cluster.Name, Self: n.self, Bind: c.Cluster.Peer, Credentials: secrets,
 		Log: n.peerLog(), Wheel: n.wheel, Now: c.Now, Registerer: n.registry, Fatal: c.Fatal,
-		Node: n.actors.Cluster(), Clock: n.clock, Met: n.cluster.admission.Wake, Advertise: c.Cluster.PeerAdvertise,
+		Node: n.actors.Cluster(), Clock: n.clock, Met: n.cluster.admission.Wake, Advertise: c.Cluster.PeerAdvertise, Network: n.host.Links,
 	})
 }
 

@@ -157,6 +157,7 @@ type Node struct {
 	gossip     atomic.Pointer[gossip.Gossip] // set when the node has joined; for goroutines that start earlier
 	log        *slog.Logger
 
+	host  Host
 	clock *clock.Clock
 	now   func() time.Time // reads n.clock
 	stop  context.CancelFunc
@@ -183,13 +184,12 @@ type Node struct {
 	drain      *drain
 }
 
-// Start opens the store and starts a node, which takes ownership of the listeners. If Start fails, it closes the
-// listeners and leaves nothing running.
-func Start(ctx context.Context, c Config) (*Node, error) {
+// StartOn is like Start on the given host.
+func StartOn(ctx context.Context, h Host, c Config) (*Node, error) {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	n := &Node{registry: prometheus.NewRegistry(), wheel: wheel.New(wheel.DefaultTick, wheel.DefaultSlots)}
+	n := &Node{host: h, registry: prometheus.NewRegistry(), wheel: wheel.New(wheel.DefaultTick, wheel.DefaultSlots)}
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	n.registry.MustRegister(c.Build.metric())
 	background, stop := context.WithCancel(context.Background())
@@ -232,7 +232,7 @@ func (n *Node) catchPanics(c *Config) {
 func (n *Node) keepTime(c *Config) (ticks func() time.Time) {
 	ticks = time.Now
 	if c.Now == nil {
-		n.clock = clock.New(time.Now, c.Log)
+		n.clock = clock.New(n.host.Now, c.Log)
 		ticks = n.clock.Now
 	} else {
 		n.clock = clock.New(c.Now, c.Log)

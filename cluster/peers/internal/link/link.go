@@ -41,6 +41,8 @@ type Config struct {
 	Warnings    *ratelog.Log
 	Panics      *panics.Log
 
+	// Dial connects to the peer's data port.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Secure does the client's TLS handshake, if the cluster uses TLS.
 	Secure func(ctx context.Context, addr string, raw net.Conn) (net.Conn, error)
 	// Opened is called when the peer has accepted a connection.
@@ -66,6 +68,11 @@ type Link struct {
 func New(c Config) *Link { return &Link{config: c} }
 
 var dialer = net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: KeepaliveTime, Interval: KeepaliveWait, Count: 1}}
+
+// DialTCP is the usual Config.Dial.
+func DialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	return dialer.DialContext(ctx, "tcp", addr)
+}
 
 // Deliver writes an envelope without blocking. If there is no connection, it drops the envelope and starts to connect;
 // the caller should resend it after Opened. Deliver must not be called concurrently.
@@ -128,7 +135,7 @@ func (l *Link) run(ctx context.Context) {
 func (l *Link) serve(ctx context.Context) error {
 	opening, cancel := context.WithTimeout(ctx, HandshakeTime)
 	defer cancel()
-	raw, err := dialer.DialContext(opening, "tcp", l.config.Addr)
+	raw, err := l.config.Dial(opening, l.config.Addr)
 	if err != nil {
 		return err
 	}
