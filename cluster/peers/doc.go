@@ -1,6 +1,7 @@
 // Package peers sends messages to the other nodes of the cluster. Each peer has a bounded queue, a window of
 // unacknowledged envelopes, and one connection in each direction. That connection is a plain TCP link (internal/link),
-// or for members of earlier releases a gRPC stream on the same port (internal/remoting).
+// or for members of earlier releases a gRPC stream on the same port (internal/remoting). A link that cannot be made
+// directly goes through a third member.
 //
 //	Send, Return, Notify                                     Receive
 //	   |                                                        ^

@@ -74,6 +74,7 @@ type outbox struct {
 	peers *Peers
 	to    topology.Member
 	link  *link.Link // nil if the peer is reached through Peers.wire, that is, by gRPC
+	route *route     // nil if the peer predates relays
 
 	wake chan struct{}
 	done chan struct{}
@@ -141,6 +142,7 @@ func newOutbox(p *Peers, to topology.Member) *outbox {
 	o.suspicion.pauses.Limit = checkEvery + stallAfter
 	if p.transport != nil && to.Protocol >= linkProtocol {
 		o.link = p.transport.newLink(o)
+		o.route = newRoute(o)
 	}
 	return o
 }
@@ -319,6 +321,7 @@ func (o *outbox) broken() {
 	if o.state == connected && o.suspicion.everAcked {
 		o.suspect()
 	}
+	o.route.check()
 	wait := min(retryMin<<min(o.failures, 8), retryMax)
 	o.failures++
 	o.state, o.unsent = disconnected, 0
@@ -387,6 +390,10 @@ func (o *outbox) status() Status {
 func (o *outbox) run() {
 	defer close(o.done)
 	defer o.peers.panics.All("the outbox for another node")
+	if o.route != nil {
+		o.route.start()
+		defer o.route.close()
+	}
 	for range o.wake {
 		for o.step() {
 		}

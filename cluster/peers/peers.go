@@ -18,6 +18,7 @@ import (
 
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/condition"
 	"rollcall/internal/base/linknet"
 	"rollcall/internal/base/pause"
 	"rollcall/messages"
@@ -45,6 +46,8 @@ type Config struct {
 	Met func()
 	// Network replaces TCP if it is not nil. Only this module can set it.
 	Network *linknet.Network
+	// Conditions is told which links are relayed. It may be nil, and only this module can set it.
+	Conditions *condition.Board
 }
 
 // Node receives the incoming messages and the events of Peers. *cluster.Node implements it. Its methods must not block.
@@ -141,6 +144,7 @@ func Start(c Config) (*Peers, error) {
 	p.wire = wire{deliver: t.port.Deliver, cut: t.port.Cut}
 	p.transport = t
 	p.metrics.register(c.Registerer)
+	c.Conditions.Watch(p.conditions)
 	if c.Credentials != nil {
 		c.Credentials.register(c.Registerer)
 		c.Credentials.setMembers(func() []string { return slices.Collect(maps.Keys(p.roster.Load().byAddr)) })

@@ -19,7 +19,7 @@ const (
 type suspicion struct {
 	suspected bool
 	since     time.Time           // when the suspicion began
-	asked     bool                // Peers.Answers wants a probe sent, to see whether the peer responds
+	asked     bool                // a probe is wanted, to see whether the peer responds
 	everAcked bool                // the peer's process has acknowledged at least one envelope
 	waiting   bool                // the last check found unacknowledged messages
 	pauses    clock.PauseDetector // detects whether this process was paused between two checks
@@ -55,6 +55,7 @@ func (o *outbox) suspect() {
 	if !o.suspicion.suspected {
 		o.suspicion.suspected, o.suspicion.since = true, o.peers.config.Now()
 		o.counts.suspicions++
+		o.route.check()
 		o.poke()
 	}
 }
@@ -111,9 +112,24 @@ func (o *outbox) report() bool {
 }
 
 // needsProbe reports whether to send an empty envelope to get an acknowledgement, because the peer is new or suspected,
-// or Answers has asked for one. o.mu must be held.
+// or probe was called. o.mu must be held.
 func (o *outbox) needsProbe() bool {
 	return len(o.unacked) == 0 && (o.suspicion.suspected || o.suspicion.asked || !o.suspicion.everAcked)
+}
+
+// probe makes the outbox notice the peer's silence even without other traffic.
+func (o *outbox) probe() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.suspicion.asked = true
+	o.poke()
+}
+
+// works reports whether the peer is connected and not suspected.
+func (o *outbox) works() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.state == connected && !o.suspicion.suspected
 }
 
 // Answers reports whether a member is connected and responsive. A suspicion that is younger than grace is ignored. It
@@ -123,11 +139,10 @@ func (p *Peers) Answers(id string, grace time.Duration) bool {
 	if err != nil {
 		return false
 	}
+	o.probe()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	s := &o.suspicion
-	s.asked = true
-	o.poke()
 	return o.state == connected && s.everAcked && (!s.suspected || p.config.Now().Sub(s.since) < grace)
 }
 

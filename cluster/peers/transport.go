@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"syscall"
 	"time"
 
 	"google.golang.org/grpc/credentials"
@@ -21,7 +22,7 @@ import (
 // Protocol is the version of the protocol between nodes that this node speaks and announces. Version 3 added
 // subscriptions, 4 surveys, 5 stamped writes, 6 forwarded requests for endpoints and tickets, 7 links and slow disks,
 // 8 the directory and API keys, 9 the replicated table and batches of renewals, 10 the cluster's identity and
-// confirmed drains, and 11 the gateways' statements about devices.
+// confirmed drains, and 11 the gateways' statements about devices and relayed links.
 //
 // This node reads every version from Oldest up, and skips the additions of newer ones. Raising Oldest shuts earlier
 // releases out of the cluster.
@@ -96,8 +97,12 @@ func (t *transport) open() (err error) {
 }
 
 func (t *transport) newLink(o *outbox) *link.Link {
+	from := ""
+	if o.to.Protocol >= relayProtocol {
+		from = t.name
+	}
 	return link.New(link.Config{
-		Addr: o.to.Addr, To: o.to.Name(), Version: Protocol, MaxBuffered: maxBuffered,
+		Addr: o.to.Addr, To: o.to.Name(), From: from, Version: Protocol, MaxBuffered: maxBuffered,
 		Warnings: t.peers.warnings, Panics: t.peers.panics, Dial: t.dial,
 		Secure: func(ctx context.Context, addr string, raw net.Conn) (net.Conn, error) {
 			conn, _, err := t.handshaker.secure(ctx, addr, raw)
@@ -190,7 +195,7 @@ type handshaker struct {
 func (h *handshaker) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	link.Tune(raw, h.peers.warnings)
 	conn, info, err := h.TransportCredentials.ServerHandshake(link.Wrap(raw))
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && !hungUp(err) {
 		h.peers.metrics.refuse("handshake")
 		h.peers.warnings.Warn(link.Host(raw.RemoteAddr()), "a connection was refused", "err", ratelog.Truncate(err.Error()))
 	}
@@ -203,16 +208,21 @@ func (h *handshaker) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 	return conn, info, err
 }
 
+// hungUp reports whether a handshake failed because the caller gave it up, as a member does that has found another path.
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
 // ClientHandshake is called by gRPC for a connection to a peer.
 func (h *handshaker) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	link.Tune(raw, h.peers.warnings)
 	return h.secure(ctx, authority, raw)
 }
 
-// secure does the client's TLS handshake, and counts and logs a failure.
+// secure does the client's TLS handshake, and counts and logs a refusal.
 func (h *handshaker) secure(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := h.TransportCredentials.ClientHandshake(ctx, authority, raw)
-	if err != nil {
+	if err != nil && ctx.Err() == nil {
 		h.peers.metrics.refuse("handshake")
 		h.peers.warnings.Warn(raw.RemoteAddr().String(), "another node was not accepted", "err", ratelog.Truncate(err.Error()))
 	}

@@ -1,6 +1,7 @@
 // Package link carries envelopes between two nodes over a plain TCP connection, one for each direction.
 // The sender's goroutine writes to the socket and the receiver's reader handles the envelope. Through
-// protoactor's remote and gRPC an envelope would pass three more goroutines.
+// protoactor's remote and gRPC an envelope would pass three more goroutines. A third node can relay the
+// connection, without being able to read it.
 //
 // Sending never blocks. Envelopes arrive in order, but are lost when a connection breaks: the package
 // does not acknowledge or resend them, and does not look inside them.
@@ -12,12 +13,10 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"net"
-	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rollcall/cluster/ratelog"
@@ -36,6 +35,7 @@ const (
 type Config struct {
 	Addr        string // the peer's data port
 	To          string // the name of the peer's process
+	From        string // the name of this process; empty for a peer that predates relays
 	Version     int    // the protocol version that this node writes
 	MaxBuffered int    // bytes that may wait for a full socket before the link is cut
 	Warnings    *ratelog.Log
@@ -47,9 +47,9 @@ type Config struct {
 	Secure func(ctx context.Context, addr string, raw net.Conn) (net.Conn, error)
 	// Opened is called when the peer has accepted a connection.
 	Opened func()
-	// Failed is called when a connection, or an attempt to make one, ends for any reason but Cut.
+	// Failed is called when a connection, or an attempt to make one, ends for any reason but Cut or Adopt.
 	Failed func(error)
-	// Broken is called after every connection or attempt, before the next one can begin.
+	// Broken is called after every connection or attempt that Adopt has not replaced, before the next one can begin.
 	Broken func()
 }
 
@@ -59,9 +59,14 @@ type Link struct {
 	running sync.WaitGroup
 	scratch []byte // frame buffer that Deliver reuses
 
-	mu   sync.Mutex         // held while Broken is called, so it must be taken before any lock that Broken takes
-	stop context.CancelFunc // ends the current connection or attempt; nil if there is none
-	conn net.Conn           // nil until the peer has accepted the connection
+	mu      sync.Mutex // held while Opened or Broken is called, so it must be taken before any lock that they take
+	current *attempt   // nil if there is none
+}
+
+// attempt is one connection of a link, from before it is made.
+type attempt struct {
+	stop context.CancelFunc
+	conn *Conn // nil until the peer has accepted it
 }
 
 // New returns a link that connects when Deliver is first called.
@@ -77,112 +82,111 @@ func DialTCP(ctx context.Context, addr string) (net.Conn, error) {
 // Deliver writes an envelope without blocking. If there is no connection, it drops the envelope and starts to connect;
 // the caller should resend it after Opened. Deliver must not be called concurrently.
 func (l *Link) Deliver(envelope []byte) {
-	conn := l.connection()
-	if conn == nil {
+	a := l.connection()
+	if a.conn == nil {
 		return
 	}
 	frame := appendFrame(l.scratch[:0], envelope)
 	if cap(frame) <= BufferBytes {
 		l.scratch = frame
 	}
-	if _, err := conn.Write(frame); err != nil {
-		l.Cut()
+	if _, err := a.conn.stream.Write(frame); err != nil {
+		a.stop()
 	}
 }
 
-func (l *Link) connection() net.Conn {
+func (l *Link) connection() attempt {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.stop == nil {
-		var ctx context.Context
-		ctx, l.stop = context.WithCancel(context.Background())
-		l.running.Go(func() { l.run(ctx) })
+	if l.current == nil {
+		l.start(nil)
 	}
-	return l.conn
+	return *l.current
+}
+
+// Adopt makes conn the link's connection, and ends the previous one. Envelopes that were on their way may be lost or
+// overtaken, so the caller should resend them after Opened.
+func (l *Link) Adopt(conn *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current != nil {
+		l.current.stop()
+	}
+	l.start(conn)
+	l.config.Opened()
+}
+
+// Path reports whether the link has a connection, and returns its Via.
+func (l *Link) Path() (via Relay, open bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current == nil || l.current.conn == nil {
+		return Direct, false
+	}
+	return l.current.conn.Via, true
 }
 
 // Cut ends the connection, or the attempt to make one.
 func (l *Link) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.stop != nil {
-		l.stop()
+	if l.current != nil {
+		l.current.stop()
 	}
 }
 
-// Close ends the connection and waits for its goroutine. Deliver must not be called afterwards.
+// Close ends the connection and waits for its goroutine. Deliver and Adopt must not be called afterwards.
 func (l *Link) Close() {
 	l.Cut()
 	l.running.Wait()
 }
 
-// run makes one connection and reports its end.
-func (l *Link) run(ctx context.Context) {
-	defer l.config.Panics.All("the connection to another node")
-	if err := l.serve(ctx); ctx.Err() == nil {
-		l.config.Failed(err)
-	}
-	// Hold the lock while calling Broken, so that the next connection cannot open before the end of this one has been
-	// reported.
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.stop()
-	l.stop, l.conn = nil, nil
-	l.config.Broken()
+// start begins an attempt, which connects directly if conn is nil. l.mu must be held.
+func (l *Link) start(conn *Conn) {
+	ctx, stop := context.WithCancel(context.Background())
+	a := &attempt{stop, conn}
+	l.current = a
+	l.running.Go(func() {
+		defer l.config.Panics.All("the connection to another node")
+		defer stop()
+		if err := l.serve(ctx, a); ctx.Err() == nil {
+			l.config.Failed(err)
+		}
+		l.ifCurrent(a, func() {
+			l.current = nil
+			l.config.Broken()
+		})
+	})
 }
 
-// serve connects, waits for the connection to end, and returns the reason.
-func (l *Link) serve(ctx context.Context) error {
-	opening, cancel := context.WithTimeout(ctx, HandshakeTime)
-	defer cancel()
-	raw, err := l.config.Dial(opening, l.config.Addr)
-	if err != nil {
-		return err
-	}
-	Tune(raw, l.config.Warnings)
-	socket := &bufferedSocket{socket: newSocket(raw), limit: l.config.MaxBuffered, panics: l.config.Panics}
-	defer socket.abort()
-	keepOpen := context.AfterFunc(opening, socket.abort)
-	conn, err := l.greet(opening, socket)
-	if !keepOpen() {
-		return errors.New("peers: the peer has not answered in time")
-	}
-	if err != nil {
-		return err
-	}
-	defer context.AfterFunc(ctx, socket.abort)()
+// ifCurrent calls report unless a has been replaced. The lock keeps the reports of successive attempts in order.
+func (l *Link) ifCurrent(a *attempt, report func()) {
 	l.mu.Lock()
-	l.conn = conn
-	l.mu.Unlock()
-	l.config.Opened()
-	if _, err = conn.Read(make([]byte, 1)); err == nil {
+	defer l.mu.Unlock()
+	if l.current == a {
+		report()
+	}
+}
+
+// serve connects if necessary, waits for the connection to end, and returns the reason.
+func (l *Link) serve(ctx context.Context, a *attempt) (err error) {
+	conn := a.conn
+	if conn == nil {
+		if conn, err = l.Open(ctx, Direct, HandshakeTime); err != nil {
+			return err
+		}
+		l.ifCurrent(a, func() {
+			a.conn = conn
+			l.config.Opened()
+		})
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, conn.socket.abort)()
+	if _, err = conn.stream.Read(make([]byte, 1)); err == nil {
 		err = errors.New("peers: the peer has written to a link that it only reads")
 	}
 	return err
 }
-
-// greet does the TLS handshake, sends the hello frame and waits for the peer's answer.
-func (l *Link) greet(ctx context.Context, socket net.Conn) (net.Conn, error) {
-	conn, err := l.config.Secure(ctx, l.config.Addr, socket)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := conn.Write(appendFrame([]byte{preface}, fmt.Appendf(nil, "%d %s", l.config.Version, l.config.To))); err != nil {
-		return nil, err
-	}
-	refusal, err := readFrame(bufio.NewReaderSize(conn, maxHello), maxHello)
-	if err == nil && len(refusal) > 0 {
-		err = errors.New(ratelog.Truncate(string(refusal)))
-	}
-	return conn, err
-}
-
-// preface is the first byte of a link, inside TLS. It distinguishes a link from HTTP/2, which begins with 'P'.
-//
-// Frames follow, each prefixed with its length as four big-endian bytes. The first frame is the hello: the sender's
-// protocol version, a space, and the name of the receiving process. The receiver answers with its only frame, which is
-// empty or gives the reason for a refusal. Every later frame is an envelope.
-const preface = 'L'
 
 const (
 	lengthBytes = 4
@@ -235,6 +239,11 @@ type Receiver interface {
 	// CheckCaller returns the reason for refusing a connection from host, or "" to accept it. to is the
 	// process that the caller wants to reach, and version is the caller's protocol version.
 	CheckCaller(host, to string, version uint64) (refusal string)
+	// Linked is called for a new link from the process from, which the process via relays. via is empty for a direct
+	// link, and so is from if the sender predates relays.
+	Linked(from, via string)
+	// Onward connects to the process to, in order to relay a link of the process from. The relay must end with ctx.
+	Onward(from, to string) (ctx context.Context, conn net.Conn, err error)
 	// Receive handles an envelope, which is valid only during the call.
 	Receive(envelope []byte)
 	// Refused counts a connection that was ended for the given reason.
@@ -250,6 +259,7 @@ type Acceptor struct {
 	Panics      *panics.Log
 
 	reading sync.WaitGroup
+	relayed atomic.Int32 // the number of links that this node relays
 
 	mu     sync.Mutex
 	open   map[net.Conn]struct{}
@@ -268,32 +278,38 @@ type rewound struct {
 func (c rewound) Read(b []byte) (int, error) { return c.reader.Read(b) }
 
 // Dispatch inspects a connection after its TLS handshake, under the handshake's deadline. If it is a link, Dispatch
-// starts to read it and returns ErrAccepted. Any other connection is returned for gRPC to handle.
+// starts to read or relay it and returns ErrAccepted. Any other connection is returned for gRPC to handle.
 func (a *Acceptor) Dispatch(conn net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(conn, first); err != nil {
 		return nil, io.EOF // for io.EOF, gRPC closes the connection without logging a warning
 	}
-	if first[0] != preface {
+	if first[0] != linkPreface && first[0] != relayPreface {
 		return rewound{conn, io.MultiReader(bytes.NewReader(first), conn)}, nil
 	}
 	r := bufio.NewReaderSize(conn, BufferBytes)
-	hello, err := readFrame(r, maxHello)
+	frame, err := readFrame(r, maxHello)
 	if err != nil {
 		a.Receiver.Refused("handshake")
 		return nil, io.EOF
 	}
-	number, to, _ := strings.Cut(string(hello), " ")
-	version, _ := strconv.ParseUint(number, 10, 32) // a version that is not a number becomes 0, and is refused as too old
-	refusal := a.Receiver.CheckCaller(Host(conn.RemoteAddr()), to, version)
-	if _, err := conn.Write(appendFrame(nil, []byte(refusal))); err != nil || refusal != "" || !a.start(conn, r) {
+	h := parseHello(frame)
+	if refusal := a.Receiver.CheckCaller(Host(conn.RemoteAddr()), h.to, h.version); refusal != "" {
+		answer(conn, refusal)
+		return nil, io.EOF
+	}
+	serve := a.readLink
+	if first[0] == relayPreface {
+		serve = a.relay
+	}
+	if conn.SetDeadline(time.Time{}) != nil || !a.start(conn, func() { serve(conn, r, h) }) {
 		return nil, io.EOF
 	}
 	return nil, ErrAccepted
 }
 
-// start starts the goroutine that reads a link. It reports false if the Acceptor is closed.
-func (a *Acceptor) start(conn net.Conn, r *bufio.Reader) bool {
+// start runs serve in a goroutine and then closes conn, also after a panic. It reports false if the Acceptor is closed.
+func (a *Acceptor) start(conn net.Conn, serve func()) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.closed {
@@ -303,14 +319,22 @@ func (a *Acceptor) start(conn net.Conn, r *bufio.Reader) bool {
 		a.open = map[net.Conn]struct{}{}
 	}
 	a.open[conn] = struct{}{}
-	a.reading.Go(func() { a.readLink(conn, r) })
+	a.reading.Go(func() {
+		defer a.remove(conn)
+		defer a.Panics.One("the envelopes of another node")
+		serve()
+	})
 	return true
 }
 
-// readLink handles envelopes until the connection ends. A panic closes the connection, and the peer then reconnects.
-func (a *Acceptor) readLink(conn net.Conn, r *bufio.Reader) {
-	defer a.remove(conn)
-	defer a.Panics.One("the envelopes of another node")
+// readLink accepts a link and handles its envelopes until the connection ends.
+func (a *Acceptor) readLink(conn net.Conn, r *bufio.Reader, h hello) {
+	answer(conn, "")
+	if h.far == "" {
+		a.Receiver.Linked(h.caller, "")
+	} else {
+		a.Receiver.Linked(h.far, h.caller)
+	}
 	for {
 		envelope, err := readFrame(r, a.MaxEnvelope)
 		if errors.Is(err, errFrameSize) {

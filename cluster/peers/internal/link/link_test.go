@@ -74,3 +74,20 @@ func FuzzReadFrame(f *testing.F) {
 		}
 	})
 }
+
+// Earlier releases take all that follows the version for their name.
+func TestHelloToAnEarlierRelease(t *testing.T) {
+	if got := string(hello{version: 11, to: "b#1"}.encode()); got != "11 b#1" {
+		t.Errorf("%q", got)
+	}
+}
+
+func FuzzParseHello(f *testing.F) {
+	f.Add([]byte("10 b#1"))
+	f.Add([]byte("12 b#1 c#1 a#1 more"))
+	f.Fuzz(func(t *testing.T, frame []byte) {
+		if h := parseHello(frame); parseHello(h.encode()) != h {
+			t.Errorf("%q was read as %+v, which is written as %q", frame, h, h.encode())
+		}
+	})
+}

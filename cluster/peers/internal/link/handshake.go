@@ -1,0 +1,121 @@
+package link
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"rollcall/cluster/ratelog"
+)
+
+// A preface is the first byte of a connection, inside TLS. It distinguishes a link from HTTP/2, which begins with 'P'.
+//
+// Frames follow, each prefixed with its length as four big-endian bytes. The first frame is the hello. The receiver
+// answers with its only frame, which is empty or gives the reason for a refusal.
+const (
+	linkPreface  = 'L' // every later frame is an envelope
+	relayPreface = 'R' // all later bytes are passed to and from another node, beginning with its TLS handshake
+)
+
+// hello is a protocol version and up to three names of processes, separated by spaces.
+type hello struct {
+	version uint64
+	to      string // has accepted this TCP connection
+	caller  string // has made it; empty if either end predates relays
+	far     string // the end of a relayed link that is neither of the two
+}
+
+func (h hello) encode() []byte {
+	return []byte(strings.TrimRight(fmt.Sprintf("%d %s %s %s", h.version, h.to, h.caller, h.far), " "))
+}
+
+// parseHello ignores further fields, which a later version may add.
+func parseHello(frame []byte) hello {
+	var fields [4]string
+	copy(fields[:], strings.Split(string(frame), " "))
+	version, _ := strconv.ParseUint(fields[0], 10, 32) // a version that is not a number becomes 0, and is refused as too old
+	return hello{version, fields[1], fields[2], fields[3]}
+}
+
+// answer refuses a hello, or accepts it if refusal is empty.
+func answer(conn net.Conn, refusal string) {
+	_, _ = conn.Write(appendFrame(nil, []byte(refusal))) // after a failure, the next read fails too
+}
+
+// Relay is a process that passes a link on, and its data port.
+type Relay struct{ Name, Addr string }
+
+// Direct is the Relay of a link that has none.
+var Direct Relay
+
+// Conn is a connection that the peer has accepted.
+type Conn struct {
+	Via  Relay
+	Took time.Duration // how long it took to open
+
+	socket *bufferedSocket
+	stream net.Conn // socket with its layers of TLS
+}
+
+// Close ends the connection at once.
+func (c *Conn) Close() { c.socket.abort() }
+
+// Open makes a connection to the peer without changing the link. The caller must close it or pass it to Adopt.
+func (l *Link) Open(ctx context.Context, via Relay, timeout time.Duration) (*Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	began, addr := time.Now(), l.config.Addr
+	if via != Direct {
+		addr = via.Addr
+	}
+	raw, err := l.config.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	Tune(raw, l.config.Warnings)
+	socket := &bufferedSocket{socket: newSocket(raw), limit: l.config.MaxBuffered, panics: l.config.Panics}
+	keepOpen := context.AfterFunc(ctx, socket.abort)
+	stream, err := l.greetPath(ctx, socket, via)
+	if !keepOpen() {
+		err = errors.New("peers: the peer has not answered in time")
+	}
+	if err != nil {
+		socket.abort()
+		return nil, err
+	}
+	return &Conn{Via: via, Took: time.Since(began), socket: socket, stream: stream}, nil
+}
+
+// greetPath greets the relay, if there is one, and then the peer.
+func (l *Link) greetPath(ctx context.Context, socket net.Conn, via Relay) (net.Conn, error) {
+	c, version := &l.config, uint64(l.config.Version)
+	if via == Direct {
+		return l.greet(ctx, socket, c.Addr, linkPreface, hello{version, c.To, c.From, ""})
+	}
+	tunnel, err := l.greet(ctx, socket, via.Addr, relayPreface, hello{version, via.Name, c.From, c.To})
+	if err != nil {
+		return nil, err
+	}
+	return l.greet(ctx, tunnel, c.Addr, linkPreface, hello{version, c.To, via.Name, c.From})
+}
+
+// greet does the TLS handshake, sends the hello and waits for the answer.
+func (l *Link) greet(ctx context.Context, socket net.Conn, addr string, preface byte, h hello) (net.Conn, error) {
+	conn, err := l.config.Secure(ctx, addr, socket)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.Write(appendFrame([]byte{preface}, h.encode())); err != nil {
+		return nil, err
+	}
+	refusal, err := readFrame(bufio.NewReaderSize(conn, maxHello), maxHello)
+	if err == nil && len(refusal) > 0 {
+		err = errors.New(ratelog.Truncate(string(refusal)))
+	}
+	return conn, err
+}
