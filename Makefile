@@ -94,6 +94,10 @@ compare-cluster: ROUNDS := 3
 compare-cluster: bin/nats-server ## measure three nodes beside three NATS servers with a key-value bucket; 2 minutes for each of ROUNDS (3)
 	@tools/compare -cluster -rounds $(ROUNDS) -into docs/performance.md
 
+.PHONY: compare-release
+compare-release: ## measure the tree beside the last release; 8 minutes for each of ROUNDS (3)
+	@tools/compare-release office fanout login-storm reconnect-storm
+
 .PHONY: compare-rooms
 compare-rooms: ROUNDS := 3
 compare-rooms: bin/centrifugo ## measure rooms beside Centrifugo's presence; 2 minutes for each of ROUNDS (3); SCENARIOS='fill|idle' only prints those

@@ -157,9 +157,7 @@ func TestLiveNodeIsNotBlamedForTheOwnersDeath(t *testing.T) {
 		w.members(gateway, third)
 		w.activate()
 		wait(2 * time.Minute)
-		if r := w.ask(Question{}); !strings.HasSuffix(r.Summary, "lost its connection.") {
-			w.t.Error(r.Summary)
-		}
+		w.wantEnding(endcause.Closed, "the client closed the connection")
 	})
 }
 

@@ -51,6 +51,7 @@ type scene struct {
 	memories []*memory // by the step store
 	rounds   int       // of the step crosswrite
 	visitors visitors  // of rooms
+	leavers  leavers
 }
 
 // play runs a scenario, and returns its figures and faults.
@@ -77,13 +78,16 @@ func (p *scene) steps() {
 	s := p.script
 	for _, st := range s.steps {
 		progress("%s: %s", s.name, st)
-		if err := p.do(st); err != nil {
+		if err := errors.Join(p.do(st), p.moveLeavers(st)); err != nil {
 			progress("%s: %s: FAILED", s.name, st)
 			p.failed("%s:%d: %s: %v", s.name, st.line, st, err)
 			if _, looks := lookSteps[st.verb]; !looks {
 				return
 			}
 		}
+	}
+	if err := p.noGhosts(); err != nil {
+		p.failed("%s: ghosts: %v", s.name, err)
 	}
 }
 
@@ -124,6 +128,7 @@ func (p *scene) leave() {
 	p.onceWriters.close()
 	p.crowd.close()
 	p.visitors.close()
+	p.leavers.close()
 	for _, o := range p.outsiders {
 		_ = o.client.Close() // it has no error to give
 	}

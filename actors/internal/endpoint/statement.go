@@ -49,7 +49,8 @@ func (d *deviceSession) revise() bool {
 	e, c := d.endpoint, &d.endpoint.client
 	now, old := e.gw.Now(), d.word()
 	at := e.gw.Latest(now)
-	w := presence.Statement{Gateway: e.gw.Node.Name, Opened: c.openedAt, At: old.At, Cause: uint8(c.ending())}
+	// The endpoint's statements stay in order, even if its connections were opened in another.
+	w := presence.Statement{Gateway: e.gw.Node.Name, Opened: max(c.openedAt, old.Opened), At: old.At, Cause: uint8(c.ending())}
 	switch rest := c.graceEnd(now).Sub(now) - SilentCheckEvery; {
 	case !c.absent() && c.conn != nil:
 		d.keptUntil = 0

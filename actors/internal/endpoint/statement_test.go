@@ -120,6 +120,17 @@ func TestOwnerAsksBeforeItEndsASession(t *testing.T) {
 	})
 }
 
+func TestConnectionThatWasOpenedEarlierMayBeUsedLater(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		s.device.Link.Closed()
+		Wait(time.Second)
+		_, err := s.nodes[0].Attach(t.Context(), endpoint.Attach{Key: s.device.Key, Conn: s.device, Opened: time.Now().Add(-time.Minute)})
+		testkit.Must(t, err)
+		Wait(2 * defaultGrace)
+		s.watcher.NeverSaw(presence.Offline)
+	})
+}
+
 // The endpoint has ended before any of its statements has arrived, and the link flaps.
 func TestDigestFindsADepartureThatNobodyRepeats(t *testing.T) {
 	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {

@@ -182,7 +182,7 @@ func (s *sessions) complete(m *write.Message, ms []presence.Mutation) {
 		if v.Statement = (presence.Statement{}); v.Leased && m.Statement.Gateway != "" && x.Key == presence.SessionKey(m.Device) {
 			// The client's newest write proves its connection, even one that a slow clock makes look older.
 			v.Statement, x.Expires = m.Statement, unending
-			if old := known.Statement; old.Gateway == m.Gateway && old.Compare(m.Statement) > 0 {
+			if old := known.Statement; old.Opened == m.Statement.Opened && old.Compare(m.Statement) > 0 {
 				v.Statement = old
 			}
 		}
