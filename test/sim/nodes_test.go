@@ -1,0 +1,171 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"rollcall/cluster/gossip"
+	"rollcall/cluster/topology"
+	"rollcall/internal/base/linknet"
+	"rollcall/internal/node"
+	"rollcall/internal/testkit/simnet"
+)
+
+const publicPort, adminPort, gossipPort, peerPort = 8080, 8081, 7946, 7947
+
+// member is a machine for a node.
+type member struct {
+	index int
+	ip    netip.Addr
+	roles topology.Role
+	skew  time.Duration
+	spare bool   // it does not belong to the cluster at present
+	dir   string // empty if the next start gets a new disk
+
+	node    *node.Node
+	process *simnet.Process
+	running bool
+	side    int // of a partition; the larger side is 0
+}
+
+func (m *member) String() string          { return fmt.Sprint("n", m.index) }
+func (m *member) addr(port uint16) string { return netip.AddrPortFrom(m.ip, port).String() }
+func (m *member) url() string             { return "http://" + m.addr(publicPort) }
+func (m *member) stores() bool            { return m.roles&topology.Presence != 0 }
+
+// planNodes chooses three nodes that store users, and up to two more that may be pure gateways.
+func (w *world) planNodes() {
+	kind := faultOf(w.seed).name
+	size, skewed := pick(w.dice, 3, 3, 3, 4, 4, 5), kind == "clocks" || kind != "none" && w.dice.oneIn(4)
+	for i := range w.nodes {
+		m := &member{index: i, ip: netip.AddrFrom4([4]byte{127, 0, 1, byte(10 + i)}), roles: topology.Gateway, spare: i >= size}
+		if i < 3 || m.spare || w.dice.oneIn(2) {
+			m.roles |= topology.Presence
+		}
+		if skewed {
+			m.skew = time.Duration(i%3) * 2 * time.Second
+		}
+		if !m.spare || i == size && kind == "join" {
+			w.servers = append(w.servers, m.url())
+		}
+		w.nodes[i] = m
+	}
+}
+
+func (w *world) members() []*member {
+	return slices.DeleteFunc(slices.Clone(w.nodes[:]), func(m *member) bool { return m.spare })
+}
+
+func (w *world) stores() []*member {
+	return slices.DeleteFunc(w.members(), func(m *member) bool { return !m.stores() })
+}
+
+func (w *world) spare() *member {
+	return w.nodes[slices.IndexFunc(w.nodes[:], func(m *member) bool { return m.spare })]
+}
+
+func (w *world) newDisk() string { return must(os.MkdirTemp(w.dir, "data")) }
+
+func (w *world) start(m *member) {
+	w.disturb("%v starts as %v, clock +%v, empty disk: %t", m, topology.RoleNames(m.roles), m.skew, m.dir == "")
+	if m.spare = false; m.dir == "" {
+		m.dir = w.newDisk()
+	}
+	p := w.net.Start(m.ip)
+	w.locked(func() { m.process, m.running = p, true })
+	host := node.Host{
+		Now:   func() time.Time { return time.Now().Add(m.skew) },
+		Links: &linknet.Network{Listener: p.Listen(peerPort, nil), Dial: p.Dial},
+		StartGossip: func(c gossip.Config) (*gossip.Gossip, error) {
+			c.Transport = newGossipTransport(p)
+			return gossip.Start(c)
+		},
+	}
+	c := node.Config{
+		Name: m.String(), Base: m.url(), Issuer: w.tenant.development, Verifier: w.tenant.verifier(), Ack: 2, Min: 1,
+		Server:  node.ServerConfig{Public: p.Listen(publicPort, nil), Admin: p.Listen(adminPort, nil)},
+		Cluster: &node.ClusterConfig{Name: "sim", Gossip: m.addr(gossipPort), Peer: m.addr(peerPort), Roles: m.roles},
+		Log:     w.timeline.logger(m.String(), p), Fatal: check,
+	}
+	c.Store.Dir, c.Store.NoSync, c.Store.Ballast, c.Limits.Memory = m.dir, true, -1, 1<<40
+	for _, seed := range w.stores() {
+		c.Cluster.Join = append(c.Cluster.Join, seed.addr(gossipPort))
+	}
+	m.node = must(node.StartOn(context.Background(), host, c))
+}
+
+// kill ends nodes at one instant. Goroutines cannot be killed, so each node is closed without a network, and its next
+// start gets a copy of the disk from before.
+func (w *world) kill(victims ...*member) {
+	w.disturb("%v killed", victims)
+	synctest.Wait()
+	for _, m := range victims {
+		disk := w.newDisk()
+		check(copyDisk(disk, m.dir))
+		m.dir = disk
+	}
+	for _, m := range victims {
+		w.endProcess(m)
+	}
+	for _, m := range victims {
+		go func(n *node.Node) { _ = n.Close() }(m.node)
+	}
+}
+
+func (w *world) endProcess(m *member) {
+	m.process.Kill()
+	w.locked(func() { m.running = false })
+}
+
+func (w *world) drain(m *member) {
+	w.disturb("%v drains", m)
+	_, err := m.node.Drain(context.Background(), nil)
+	check(m.node.Close())
+	w.endProcess(m)
+	w.disturb("%v has stopped%s", m, outcome(err))
+}
+
+// gossipTransport is a memberlist.Transport.
+type gossipTransport struct {
+	process *simnet.Process
+	port    *simnet.Port
+	packets chan *memberlist.Packet
+}
+
+func newGossipTransport(p *simnet.Process) *gossipTransport {
+	t := &gossipTransport{process: p, packets: make(chan *memberlist.Packet, 256)}
+	t.port = p.Listen(gossipPort, func(from net.Addr, data []byte) {
+		select {
+		case t.packets <- &memberlist.Packet{Buf: data, From: from, Timestamp: time.Now()}:
+		default: // a full buffer loses datagrams
+		}
+	})
+	return t
+}
+
+func (t *gossipTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
+func (t *gossipTransport) StreamCh() <-chan net.Conn           { return t.port.Streams() }
+func (t *gossipTransport) Shutdown() error                     { return t.port.Close() }
+
+func (t *gossipTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+	return t.process.IP.AsSlice(), gossipPort, nil
+}
+
+func (t *gossipTransport) WriteTo(data []byte, addr string) (time.Time, error) {
+	t.port.Post(addr, data)
+	return time.Now(), nil
+}
+
+func (t *gossipTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	return t.process.Dial(ctx, addr)
+}

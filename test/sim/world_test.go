@@ -1,0 +1,164 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rollcall/internal/testkit/simnet"
+)
+
+const (
+	maxNodes    = 6 // up to five, and one that joins
+	numPeople   = 24
+	numWatchers = 5
+)
+
+// world is one seed's cluster with its clients.
+type world struct {
+	seed     uint64
+	dir      string
+	dice     dice // only for the goroutine that plays the faults
+	net      *simnet.Net
+	timeline *timeline
+	tenant   *tenant
+	servers  []string // the addresses that clients know
+	people   [numPeople]*person
+	watchers [numWatchers]*watcher
+	machines atomic.Uint32 // the number of clients' addresses in use
+	resting  atomic.Bool   // nobody begins a change, since that would repair a wrong view
+
+	mu        sync.Mutex // also guards the fields of nodes and clients that change; never held while time passes
+	nodes     [maxNodes]*member
+	disturbed time.Duration // when a node or a link last failed, changed or returned
+	history   history
+}
+
+func newWorld(seed uint64, dir string) *world {
+	time.Sleep(time.Until(time.Date(2027, 1, 4, 9, 0, 0, 0, time.UTC))) // versions cannot express synctest's year 2000
+	w := &world{seed: seed, dir: dir, net: simnet.New(seed), timeline: newTimeline(seed), tenant: newTenant()}
+	w.dice = dice{rand.New(rand.NewPCG(seed, 1))}
+	w.history.grace = pick(w.dice, 15*time.Second, 15*time.Second, 15*time.Second, 5*time.Second)
+	w.planNodes()
+	for i := range w.people {
+		w.people[i] = w.newPerson(i)
+	}
+	for i := range w.watchers {
+		w.watchers[i] = w.newWatcher(i)
+	}
+	return w
+}
+
+func (w *world) play() {
+	go w.record()
+	w.timeline.add(everybody, "the grace is %v", w.history.grace)
+	for _, m := range w.members() {
+		w.start(m)
+	}
+	time.Sleep(5 * time.Second)
+	w.setUpTenant()
+	for _, x := range w.watchers {
+		x.open()
+		go x.roam()
+		go x.audit()
+	}
+	for _, p := range w.people {
+		go p.live()
+	}
+	go w.changeGroup(w.dice.split())
+	if w.dice.oneIn(2) {
+		go w.changePolicy(w.dice.split())
+	}
+	for range pick(w.dice, 1, 1, 2) {
+		w.resting.Store(false)
+		w.dice.sleep(15, 35)
+		f := faultOf(w.seed)
+		w.disturb("the fault %q begins", f.name)
+		f.play(w)
+		w.disturb("the fault has ended")
+		w.dice.sleep(0, 3)
+		w.resting.Store(true)
+		time.Sleep(recovery + 2*auditEvery)
+	}
+	w.awaitAgreement()
+}
+
+// awaitAgreement waits until every watcher has passed an audit and shows no departed device, or for two minutes.
+func (w *world) awaitAgreement() {
+	for range 120 {
+		agreed := true
+		for _, p := range w.people {
+			agreed = agreed && !p.lingers()
+		}
+		for _, x := range w.watchers {
+			agreed = agreed && x.passed.Load()
+		}
+		if agreed {
+			return
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+// record adds a moment to the history at every tick.
+func (w *world) record() {
+	for ; ; time.Sleep(tick) {
+		w.locked(func() {
+			var m moment
+			for i, n := range w.nodes {
+				m.nodes[i] = nodeState{side: n.side, serves: n.running && w.net.Reaches(n.ip, n.ip), stores: n.stores()}
+			}
+			for i, p := range w.people {
+				m.devices[i] = p.terminal.connection()
+				m.devices[i].up = m.devices[i].up && p.present
+			}
+			for i, x := range w.watchers {
+				m.watchers[i] = x.terminal.connection()
+			}
+			w.history.moments = append(w.history.moments, m)
+		})
+	}
+}
+
+func (w *world) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (w *world) now() time.Duration { return w.timeline.now() }
+
+// disturb notes an event of the cluster, after which views have time to recover.
+func (w *world) disturb(format string, args ...any) {
+	w.locked(func() { w.disturbed = w.now() })
+	w.timeline.add(everybody, "== %s", fmt.Sprintf(format, args...))
+}
+
+// awaitTurn sleeps for a number of seconds in the given range, and again while the world rests.
+func (w *world) awaitTurn(d dice, from, to float64) {
+	for d.sleep(from, to); w.resting.Load(); {
+		d.sleep(from, to)
+	}
+}
+
+// dice makes the choices of one goroutine.
+type dice struct{ *rand.Rand }
+
+func (d dice) split() dice      { return dice{rand.New(rand.NewPCG(d.Uint64(), d.Uint64()))} }
+func (d dice) oneIn(n int) bool { return d.IntN(n) == 0 }
+
+// sleep sleeps for a number of seconds in the given range.
+func (d dice) sleep(from, to float64) {
+	time.Sleep(time.Duration((from + d.Float64()*(to-from)) * float64(time.Second)))
+}
+
+func pick[T any](d dice, from ...T) T { return from[d.IntN(len(from))] }
+
+func shuffled[T any](d dice, list []T) (result []T) {
+	for _, i := range d.Perm(len(list)) {
+		result = append(result, list[i])
+	}
+	return result
+}
