@@ -12,7 +12,8 @@
 //
 // A restarted node has the same id and a higher incarnation, and the list names the highest live one. A process that
 // sees a higher incarnation of itself reports that in its log and in Ready. A member that was cut off or wrongly
-// declared dead returns with the same incarnation. To find it, the others contact it and the seeds every 10 s for a day.
+// declared dead returns with the same incarnation. To find it, the others ping it and the missing seeds for a day, about
+// twice a second. They also try TCP every few seconds, in case UDP is blocked or slow.
 //
 // A message is refused and counted unless it is encrypted with a key from the file, carries the cluster's name, and
 // describes a valid member. Refusals are logged once a minute for each source.

@@ -73,12 +73,13 @@ type Gossip struct {
 
 	expect      atomic.Int64 // the number of live members that Ready requires
 	joined      atomic.Bool
-	forgot      atomic.Bool              // an operator has made this node forget a member
-	lastJoin    atomic.Pointer[string]   // the error of the last search for members; nil after a success
-	excluded    atomic.Pointer[error]    // why this node must leave the cluster; nil if it need not
-	resolved    atomic.Pointer[seedList] // the seeds of the last search; nil before the first has ended
-	dirty       chan struct{}            // signals that the member list may have changed
-	redescribed chan struct{}            // signals that this member's own description has changed
+	forgot      atomic.Bool                      // an operator has made this node forget a member
+	lastJoin    atomic.Pointer[string]           // the error of the last search for members; nil after a success
+	excluded    atomic.Pointer[error]            // why this node must leave the cluster; nil if it need not
+	resolved    atomic.Pointer[seedList]         // the seeds of the last search; nil before the first has ended
+	searched    atomic.Pointer[[]netip.AddrPort] // the targets of the last search; nil while none is needed
+	dirty       chan struct{}                    // signals that the member list may have changed
+	redescribed chan struct{}                    // signals that this member's own description has changed
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -110,6 +111,7 @@ func start(c Config, t tuning) (*Gossip, error) {
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	g.working.Go(g.publish)
 	g.working.Go(g.seek)
+	g.working.Go(g.pingAbsent)
 	g.working.Go(g.tell)
 	if g.keys != nil {
 		g.working.Go(g.rereadKeys)

@@ -46,6 +46,7 @@ func (g *Gossip) seek() {
 				g.goAlone(begun)
 			} else {
 				g.lastJoin.Store(nil) // no search is needed, so clear the last error
+				g.searched.Store(nil)
 			}
 			now = g.config.Now()
 			next = now.Add(g.delay(failures))
@@ -96,6 +97,7 @@ func (g *Gossip) search(paused bool, failures int) int {
 	defer cancel()
 	seeds, err := g.tuning.lookup.resolve(ctx, g.seeds)
 	addrs := g.targets(slices.Clone(seeds), paused)
+	g.searched.Store(&addrs)
 	g.resolved.Store(&seedList{seeds, err == nil, g.resolved.Load() != nil})
 	reached, failed := g.contact(addrs)
 	g.resolved.Store(&seedList{seeds, err == nil, true})

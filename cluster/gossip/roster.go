@@ -23,8 +23,7 @@ const (
 	forgetLeft = 10 * time.Minute
 
 	// holdTime is how long a flapping member stays in the member list after it is declared dead, so that shards are not
-	// copied every time its connection breaks briefly. That is long enough for the next search for missing members,
-	// which comes within 11 s.
+	// copied every time its connection breaks briefly. A longer outage is no sign of flapping.
 	holdTime = 15 * time.Second
 	// A member declared dead stays listed for up to doubtTime while its data port answers, checked every askEvery.
 	doubtTime = time.Minute
@@ -158,7 +157,7 @@ func (r *roster) seen(m topology.Member, gossip string, meta []byte) {
 		r.peers[m.Name()] = p
 	}
 	if !p.live() {
-		if p.State == Dead {
+		if p.State == Dead && r.now().Sub(p.Since) < holdTime {
 			p.flappingUntil = r.now().Add(flapping.Window)
 		}
 		p.State, p.Since = Alive, r.now()

@@ -81,7 +81,7 @@ func TestSimulatedSplit(t *testing.T) {
 		apart         time.Duration
 		members, left int
 	}
-	for _, c := range testkit.Cases(split{5 * time.Minute, 6, 3}, split{45 * time.Second, many, 9}) {
+	for _, c := range testkit.Cases(split{5 * time.Minute, 6, 3}, split{45 * time.Second, many, 9}, split{9 * time.Second, 3, 1}, split{20 * time.Second, 5, 2}) {
 		simulate(t, seedsOf(1), c.members, func(w *world) {
 			w.until(5*time.Second, ids(0, c.members)...)
 			left, right := w.wiresOf(0, c.left), w.wiresOf(c.left, c.members)
@@ -92,8 +92,55 @@ func TestSimulatedSplit(t *testing.T) {
 			w.wires.split(left, right, false, true)
 			first, last := w.until(20*time.Second, ids(0, c.members)...)
 			w.Logf("apart for %v: the first node sees all again after %v, all do after %v", c.apart, first, last)
-			if last > 12*time.Second {
-				w.Errorf("whole again after %v, want about 10 s", last)
+			if last > 2*time.Second {
+				w.Errorf("whole again after %v, want 2 s at most", last)
+			}
+		})
+	}
+}
+
+// A long outage is no sign of flapping, so it does not delay the report of a later death.
+func TestSimulatedDeathAfterASplit(t *testing.T) {
+	simulate(t, seedsOf(1), 3, func(w *world) {
+		w.until(5*time.Second, ids(0, 3)...)
+		for _, whole := range []bool{false, true} {
+			w.wires.split(w.wiresOf(0, 2), w.wiresOf(2, 3), false, whole)
+			time.Sleep(2 * holdTime)
+		}
+		w.kill(w.node(2))
+		w.until(4*time.Second, ids(0, 2)...)
+	})
+}
+
+func TestSimulatedRestartDuringASplit(t *testing.T) {
+	simulate(t, seedsOf(1, 2, 3), 3, func(w *world) {
+		w.until(5*time.Second, ids(0, 3)...)
+		left, right := w.wiresOf(0, 2), w.wiresOf(2, 3)
+		w.wires.split(left, right, false, false)
+		w.kill(w.node(2))
+		w.start(2, 2)
+		time.Sleep(time.Duration(30+2*w.wires.seed) * time.Second)
+		w.wires.split(left, right, false, true)
+		w.until(2*time.Second, ids(0, 3)...)
+	})
+}
+
+// Indirect probes keep both ends of a bridge listed, also one that starts during it.
+func TestSimulatedBridge(t *testing.T) {
+	testkit.Slow(t)
+	for _, oneWay := range []bool{false, true} {
+		simulate(t, seedsOf(1), 3, func(w *world) {
+			w.until(5*time.Second, ids(0, 3)...)
+			w.mark()
+			w.wires.split(w.wiresOf(0, 1), w.wiresOf(1, 2), oneWay, false)
+			time.Sleep(2 * time.Minute)
+			w.kill(w.node(1))
+			w.start(1, 2)
+			time.Sleep(2 * time.Minute)
+			for _, n := range w.live() {
+				if n.losses() > 0 || len(n.ids()) != 3 || n.count(Alive) != 3 {
+					w.Errorf("%s has listed %v, and now has %+v", n.member.ID, n.lists, n.Status().Members)
+				}
 			}
 		})
 	}
