@@ -26,6 +26,11 @@ func (n *testNode) Notify(to string, m *messages.Notify) error {
 	return n.post(to, &messages.Envelope{Notifies: []*messages.Notify{m}})
 }
 
+// Answers sends an empty envelope, as the real outbox does.
+func (n *testNode) Answers(to string, _ time.Duration) bool {
+	return n.post(to, &messages.Envelope{}) == nil
+}
+
 // maxMessage is the message size limit of package peers.
 const maxMessage = 3 << 20
 

@@ -23,7 +23,7 @@ func (s *story) explain(shard uint16) {
 
 // quiet lets all pending events finish, restarts the killed nodes, and waits until all nodes agree.
 func (s *story) quiet() {
-	s.rest(40*time.Second + maxHoldDown)
+	s.rest(40*time.Second + holdDownTime)
 	up := s.members()
 	for _, id := range []string{"a", "b", "c", "d", "e"} {
 		if _, ok := up[id]; !ok && s.node(id) != nil {

@@ -12,13 +12,18 @@ import (
 	"rollcall/wheel"
 )
 
-// A member whose connection fails repeatedly is "held down": it must answer for some time before it is used again, so
-// that its shards do not move back and forth. That time grows if the member keeps failing afterwards.
-const (
-	minHoldDown    = 5 * time.Second
-	maxHoldDown    = time.Minute
-	holdDownGrowth = 4
-)
+// holdDownTime is how long a member whose connection fails repeatedly must answer before it is used again, so that its
+// shards do not move back and forth. Two nodes serve those shards meanwhile, so it adds to the recovery from the fault.
+const holdDownTime = 5 * time.Second
+
+// probeEvery is the interval between probes of a member that is held down. Without traffic its next failure would go
+// unnoticed, and it would seem stable.
+const probeEvery = 250 * time.Millisecond
+
+// prober is the optional part of Links that checks a member without other traffic. A failure leads to Node.Suspect.
+type prober interface {
+	Answers(id string, grace time.Duration) bool
+}
 
 // outageTime is the shortest silence that counts as an outage rather than as an unstable connection. After an outage
 // the member is used again as soon as it answers, without first having to answer for a while.
@@ -36,13 +41,13 @@ type suspects struct {
 
 // suspect is the failure history of a member that has stopped answering at least once.
 type suspect struct {
-	all      *suspects
-	id       string
-	silent   bool      // the member does not answer now; it may still be avoided for a while after this turns false
-	failedAt time.Time // when the member last stopped answering
-	history  flapping.History
-	holdDown wheel.Timer
-	holdTime time.Duration // how long the member must answer before it is used again; 0 if it does not flap
+	all       *suspects
+	id        string
+	silent    bool      // the member does not answer now; it may still be avoided for a while after this turns false
+	failedAt  time.Time // when the member last stopped answering
+	history   flapping.History
+	holdDown  wheel.Timer
+	heldUntil time.Time
 }
 
 func (s *suspects) start(n *Node) {
@@ -115,15 +120,11 @@ func (n *Node) Suspect(id string, suspected bool) {
 	case suspected:
 		m.failedAt = now
 		m.history.Fail(now)
-		if !m.history.Flaps(now) {
-			m.holdTime = 0
-		} else if m.holdTime == 0 || !s.has(id) {
-			m.holdTime = min(max(holdDownGrowth*m.holdTime, minHoldDown), maxHoldDown)
-		}
 		n.Wheel.Stop(&m.holdDown)
 		s.add(id)
 	case m.history.Flaps(now) && !n.shards.leaving():
-		n.Wheel.Schedule(&m.holdDown, now.Add(m.holdTime))
+		m.heldUntil = now.Add(holdDownTime)
+		n.Wheel.Schedule(&m.holdDown, now.Add(probeEvery))
 	default:
 		s.remove(id)
 		if m.history.Empty() {
@@ -132,12 +133,22 @@ func (n *Node) Suspect(id string, suspected bool) {
 	}
 }
 
-// Fire ends the hold-down: the time for which a member is still avoided after repeated failures.
+// Fire probes a member that is held down, and ends the hold-down when its time is over.
 func (m *suspect) Fire(*wheel.Timer, time.Time) {
-	defer m.all.node.panics.All("the members that do not answer")
+	n := m.all.node
+	defer n.panics.All("the members that do not answer")
+	if links := n.links.Load(); links != nil {
+		if p, ok := (*links).(prober); ok {
+			p.Answers(m.id, 0)
+		}
+	}
 	m.all.mu.Lock()
 	defer m.all.mu.Unlock()
-	if !m.silent {
+	switch now := n.Now(); {
+	case m.silent || n.closed.Load() || m.all.members[m.id] != m:
+	case now.Before(m.heldUntil):
+		n.Wheel.Schedule(&m.holdDown, now.Add(probeEvery))
+	default:
 		m.all.remove(m.id)
 	}
 }

@@ -55,7 +55,7 @@ func TestFlappingMemberMovesFewShards(t *testing.T) {
 		}
 		stop()
 		w.part("a", "c", false)
-		time.Sleep(2 * maxHoldDown)
+		time.Sleep(2 * holdDownTime)
 		w.settled("a", "b", "c")
 		w.sum(t, "a")
 	})
@@ -132,32 +132,24 @@ func TestOutageIsNoFlap(t *testing.T) {
 	}
 }
 
-// A hold-down is short at first. It grows only if the member fails again after it was used.
-func TestHoldDownGrowsWithRelapses(t *testing.T) {
+// A hold-down begins again with every failure, and ends in time for the promised recovery however many there were.
+func TestHoldDownEndsSoonAfterTheLastFailure(t *testing.T) {
 	inNetwork(t, func(t *testing.T, w *network) {
 		a := w.add("a", 1)
 		w.add("b", 1)
 		w.members("a b", "a", "b")
 		w.settled("a", "b")
-		for i, round := range []struct {
-			failures int
-			held     time.Duration
-			rest     time.Duration
-		}{
-			{10, 5 * time.Second, 0}, {1, 20 * time.Second, 0}, {1, time.Minute, 0},
-			{1, time.Minute, flapping.Window}, {flapping.Times, 5 * time.Second, 0},
-		} {
-			for range round.failures {
+		for i, failures := range []int{10, 1, 1, 1} {
+			for range failures {
 				a.Suspect("b", true)
 				a.Suspect("b", false)
+				time.Sleep(4 * time.Second)
 			}
-			time.Sleep(round.held - time.Second)
 			before := a.Suspected("b")
 			time.Sleep(2 * time.Second)
 			if !before || a.Suspected("b") {
-				t.Fatalf("round %d: the hold-down does not end after %s", i, round.held)
+				t.Fatalf("round %d: the hold-down does not end after 5 s", i)
 			}
-			time.Sleep(round.rest)
 		}
 	})
 }
