@@ -296,7 +296,9 @@ func (c *Client) again(k *call, err error, now time.Time) bool {
 		k.holds = (k.frame.GetWatch() != nil || k.frame.GetLeaveRoom() != nil) && wait <= maxBackoff
 	case errors.Is(err, messages.ErrMoved) && k.retries < maxRetries:
 		wait, k.holds = retryIn(err, k.retries), true
-		k.retries++
+		if k.retries++; k.tellsDevice() {
+			c.repeatSleep()
+		}
 	default:
 		return false
 	}

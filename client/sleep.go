@@ -70,6 +70,14 @@ func (c *Client) awaken() {
 	}
 }
 
+// repeatSleep says again that the device sleeps, if it does. The node takes a new connection, and a publish that is sent
+// again, for waking. c.mu must be held.
+func (c *Client) repeatSleep() {
+	if c.sleep != awake {
+		_ = c.add(&call{link: true, frame: activityFrame(&messages.Activity{Asleep: true})}) // cannot fail: the client's own calls are not limited
+	}
+}
+
 func activityFrame(a *messages.Activity) *messages.ClientFrame {
 	return &messages.ClientFrame{Frame: &messages.ClientFrame_Activity{Activity: a}}
 }

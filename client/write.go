@@ -115,6 +115,10 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 		if k == nil {
 			return nil, later, nil
 		}
+		if k.repeatsDevice() && c.sleep != awake { // it has fallen asleep since k was queued
+			c.queue.calls, c.sleep = slices.DeleteFunc(c.queue.calls, (*call).repeatsDevice), asleepUnpublished
+			continue
+		}
 		if k.aboutRoom() && l.rooms.pending() {
 			return nil, time.Time{}, nil // the answer wakes the writer
 		}
@@ -216,9 +220,7 @@ func (c *Client) repeat(device bool) {
 	}
 	c.repeatGroups()
 	c.queue.calls = append(c.queue.calls, waiting...)
-	if c.sleep != awake { // the node takes a new connection, and a waiting publish, for waking
-		_ = c.add(&call{link: true, frame: activityFrame(&messages.Activity{Asleep: true})}) // cannot fail: the client's own calls are not limited
-	}
+	c.repeatSleep()
 }
 
 // sync sends the watch list to the node, except for the users that the waiting calls will add. If the node's list may
