@@ -69,3 +69,21 @@ func TestHidingTakesEffectInARoom(t *testing.T) {
 		cy.sees("")
 	})
 }
+
+func TestOnlyAVisibleMemberProvesThatNobodyIsMissing(t *testing.T) {
+	inCluster(t, func(t *testing.T, _ *Network, nodes []*PeerNode) {
+		appearOffline(nodes[1], "bob")
+		connect(t, nodes[0], "ada").enter("doc")
+		connect(t, nodes[1], "bob").enter("doc")
+		Wait(10 * time.Second)
+		connect(t, nodes[2], "cy").enter("doc")
+		Wait(6 * time.Second)
+		for i, want := range []time.Duration{time.Millisecond, 15 * time.Second, 15 * time.Second} {
+			dee := connect(t, nodes[i], "dee").enter("doc")
+			Wait(settle)
+			if got := dee.taken()[0].Grace; got != want {
+				t.Errorf("at %s missing members are kept for %v, want %v", nodes[i].ID, got, want)
+			}
+		}
+	})
+}

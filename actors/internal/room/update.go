@@ -65,6 +65,22 @@ func (r *room) viewFor(v *Visitor) *view {
 	return own
 }
 
+// graceOfMissing returns how long a client that has reconnected should keep the members that its first view lacks.
+//
+// A gateway that has had the room open for a grace period still lists all who may return, so the missing ones have left.
+// Only the entry of a member in the view may prove that, since the room's own age would reveal visitors who hide.
+func (r *room) graceOfMissing(v *view, now time.Time) time.Duration {
+	grace := r.service.grace(r.address.ID.Tenant)
+	before := r.service.env.Latest(now).Add(-grace).UnixMicro()
+	for _, m := range v.members {
+		at, _ := r.find(m.User)
+		if slices.ContainsFunc(r.members[at].entries, func(e placed) bool { return e.visit != nil && e.Entered < before }) {
+			return time.Millisecond // JSON would omit zero
+		}
+	}
+	return grace
+}
+
 // step identifies a frame that viewers can share.
 type step struct {
 	from, to *view
@@ -96,7 +112,7 @@ func (r *room) update(now time.Time, frames map[step]*Frame) (settled bool) {
 				f.Room = r.name
 			}
 			if key.from == nil {
-				f.Grace = s.grace(r.address.ID.Tenant)
+				f.Grace = r.graceOfMissing(key.to, now)
 			}
 			frames[key] = f
 		}

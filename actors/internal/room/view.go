@@ -35,7 +35,7 @@ type Frame struct {
 	Err  error // if not nil, the visit has ended and the fields below are not set
 
 	Complete bool          // the frame depends on no earlier one
-	Grace    time.Duration // with Complete: how long a member may take to reconnect
+	Grace    time.Duration // with Complete: how long a missing member may take to reconnect
 	Total    int
 	Members  []*Member // those who are new in the window or have changed
 	Left     []string  // the users who are no longer in the window
