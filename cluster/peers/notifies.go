@@ -99,7 +99,7 @@ func (q *notifies) supersede(h uint64, n *messages.Notify) (place *waiting, repl
 		}
 		w.n = &messages.Notify{
 			Publisher: w.n.Publisher, Version: w.n.Version, State: w.n.State,
-			Endpoints: rest, Received: w.n.Received, Due: w.n.Due, Trace: w.n.Trace,
+			Endpoints: rest, Received: w.n.Received, Due: w.n.Due, Trace: w.n.Trace, Blocked: w.n.Blocked,
 		}
 	}
 	return place, replaced

@@ -16,6 +16,17 @@ func update(publisher string, version uint64, endpoints ...uint32) *messages.Not
 	}
 }
 
+func TestPartlyReplacedStateKeepsItsBlocks(t *testing.T) {
+	var q notifies
+	first := update("p", 1, 1, 2)
+	first.Blocked = []uint64{7}
+	q.add(first, 1, true)
+	q.add(update("p", 2, 2), 1, true)
+	if got, _ := q.take(nil, 1, 1<<20); !slices.Equal(got[0].Blocked, first.Blocked) {
+		t.Errorf("sent %v", got)
+	}
+}
+
 // Each endpoint sees rising versions and ends with the newest one that was queued for it.
 func TestNotifiesKeepTheNewestPerEndpoint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

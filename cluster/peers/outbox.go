@@ -44,7 +44,7 @@ func routedSize(r *messages.Routed) int {
 }
 
 func notifySize(n *messages.Notify) int {
-	return 96 + len(n.Publisher.GetTenant()) + len(n.Publisher.GetMri()) + len(n.State) + len(n.Trace) + 5*len(n.Endpoints)
+	return 96 + len(n.Publisher.GetTenant()) + len(n.Publisher.GetMri()) + len(n.State) + len(n.Trace) + 5*len(n.Endpoints) + 8*len(n.Blocked)
 }
 
 type state uint8
