@@ -186,10 +186,13 @@ func (r *route) adopt(conn *link.Conn) {
 	r.out.link.Adopt(conn)
 }
 
-// conditions names the relayed links. One that has never been direct points to a wrong setup, which will not pass.
+// conditions names the relayed links. One that has never been direct points to a wrong setup, which does not mend itself.
 func (p *Peers) conditions() (list []condition.Result) {
 	const remedy = "Open the peer port between the two nodes in both directions, or mend the network. " +
 		"Until then, keep the relaying node running. The link becomes direct by itself, within three minutes."
+	if p.transport.handshaker.links.Relays() {
+		list = append(list, condition.Relaying.OK())
+	}
 	for _, n := range p.roster.Load().byID {
 		if n.out.route == nil {
 			continue

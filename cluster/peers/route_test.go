@@ -132,6 +132,9 @@ func (n *pipeNet) talk(t *testing.T, d time.Duration) {
 
 func wantRelay(t *testing.T, at, via *fakeNode, level condition.Level) {
 	t.Helper()
+	if got := via.conditions(); len(got) == 0 || got[0].Part != condition.Relaying {
+		t.Errorf("the relay has the conditions %+v", got)
+	}
 	if got := at.conditions(); len(got) != 1 || got[0].Level != level || !strings.Contains(got[0].Cause, via.member.Addr+" relays") {
 		t.Errorf("conditions %+v, want %s about a link through %s", got, level, via.member.Addr)
 	}

@@ -23,12 +23,15 @@ func (j *judgement) checkConditions() {
 	}
 }
 
-// conditionRisks returns a sentence for each result with which a node might not start again.
+// conditionRisks returns a sentence for each result that makes a drain unsafe.
 func conditionRisks(n Node) (risks []string) {
 	if n.Figures == nil {
 		return nil
 	}
 	for _, r := range n.Figures.Conditions {
+		if r.Part == condition.Relaying {
+			risks = append(risks, n.Label()+" relays links between members that cannot reach each other.")
+		}
 		if r.NoRestart {
 			risks = append(risks, n.Label()+" might not start again. "+r.Cause)
 		}

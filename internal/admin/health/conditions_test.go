@@ -26,4 +26,7 @@ func TestConditionsBecomeReasons(t *testing.T) {
 		t.Errorf("with a failure: %+v", r)
 	}
 	expectText(t, r.Nodes[1].DrainRisks, "n2 might not start again. A file is damaged.")
+
+	v.Nodes[1].Figures.Conditions[0] = condition.Relaying.OK()
+	expectText(t, Judge(*v).Nodes[1].DrainRisks, "n2 relays links")
 }

@@ -32,6 +32,9 @@ type Part struct {
 	Subject string `json:"subject,omitempty"` // which of several, such as an issuer's URL
 }
 
+// Relaying has a result while the node relays links between other members, so that a drain might cut them apart.
+var Relaying = Part{Check: "members", Subject: "relay"}
+
 // Result is the last result of a part.
 type Result struct {
 	Part

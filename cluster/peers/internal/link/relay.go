@@ -11,6 +11,9 @@ import (
 // MaxRelayed is the number of links that one node relays at most.
 const MaxRelayed = 256
 
+// Relays reports whether this node relays a link.
+func (a *Acceptor) Relays() bool { return a.relayed.Load() > 0 }
+
 // relay copies bytes between the caller and the process that it asks for, until either connection ends.
 func (a *Acceptor) relay(near net.Conn, r *bufio.Reader, h hello) {
 	defer a.relayed.Add(-1)
