@@ -28,5 +28,5 @@ func TestConditionsBecomeReasons(t *testing.T) {
 	expectText(t, r.Nodes[1].DrainRisks, "n2 might not start again. A file is damaged.")
 
 	v.Nodes[1].Figures.Conditions[0] = condition.Relaying.OK()
-	expectText(t, Judge(*v).Nodes[1].DrainRisks, "n2 relays links")
+	expectText(t, Judge(*v).Nodes[1].DrainRisks, "n2 relays links between members that cannot reach each other.")
 }
