@@ -70,7 +70,7 @@ func (e *endpoint) onAttach(m *attach) {
 	e.client.openedAt, e.client.device, e.session.returning = m.Opened.UnixMilli(), m.Device, m.Session != ""
 	e.openedAt.Store(e.client.openedAt)
 	e.connected.Store(true)
-	e.client.checkAt = now.Add(firstBeat(e.number))
+	e.client.checkAt = now.Add(e.client.firstBeat())
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}
 	e.session.report()
 	e.limits = e.limitsFor(m.LazyAcks)

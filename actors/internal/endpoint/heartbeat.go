@@ -46,17 +46,23 @@ func (c *connection) check(now time.Time) {
 		c.reportAbsence(now)
 		e.session.report()
 	}
-	c.checkAt = heard.Add(AskAfter)
+	interval := c.pingInterval()
+	c.checkAt = heard.Add(interval)
 	_, oneWay := c.conn.(interface{ OneWay() })
-	if oneWay || silence >= AskAfter-pongTimeout { // a client that was heard more recently needs no ping
+	if oneWay || silence >= interval-pongTimeout { // a client that was heard more recently needs no ping
 		e.gw.pings.expect(e, now)
 		c.conn.Ping()
-		c.checkAt = now.Add(AskAfter)
+		c.checkAt = now.Add(interval)
 	}
 	e.session.renewLease()
 	if now.Unix() >= e.watches.renewAt {
 		e.watches.renew(now)
 	}
+}
+
+// pingInterval returns AskAfter, or less if a silent device's grace would otherwise end before its ping has timed out.
+func (c *connection) pingInterval() time.Duration {
+	return min(AskAfter, silenceLost+c.endpoint.gw.Policies.Of(c.endpoint.key.User.Tenant).Grace-pongTimeout)
 }
 
 // silent reports whether the device has not answered a ping in time.
@@ -148,8 +154,8 @@ func (c *connection) graceEnd(now time.Time) time.Time {
 
 // firstBeat returns the delay before an endpoint's first heartbeat. It varies by endpoint, so that clients that connect
 // together are not all checked together.
-func firstBeat(number uint32) time.Duration {
-	return AskAfter - time.Duration(shard.SplitMix(uint64(number))%uint64(pongTimeout))
+func (c *connection) firstBeat() time.Duration {
+	return c.pingInterval() - time.Duration(shard.SplitMix(uint64(c.endpoint.number))%uint64(pongTimeout))
 }
 
 // pings holds a gateway's outstanding pings, oldest first. One shared timer checks them, so an endpoint whose ping is

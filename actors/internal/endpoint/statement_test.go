@@ -66,6 +66,18 @@ func TestConnectedDeviceCostsNoMessages(t *testing.T) {
 	})
 }
 
+func TestSilentDeviceGetsAShortGraceToo(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		p := presence.DefaultPolicy(Home)
+		p.Grace = 5 * time.Second
+		_, err := s.nodes[0].SetPolicy(t.Context(), p)
+		testkit.Must(t, err)
+		Wait(time.Minute)
+		s.device.SetDeaf(true)
+		s.endsAfter(time.Until(s.device.LastHeard()) + 15*time.Second + p.Grace + endpoint.SilentCheckEvery/2)
+	})
+}
+
 func TestLostDepartureIsRepeated(t *testing.T) {
 	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
 		s.lose("Publish", "InterestDigest")
