@@ -59,7 +59,7 @@ type Store interface {
 	Policies() ([]presence.Policy, error)
 }
 
-// Config configures a System. Joining, Replicator, Revocations, Latest, Tracer and Fatal are optional.
+// Config configures a System. Joining, Replicator, Revocations, Latest, ClockCovers, Tracer and Fatal are optional.
 type Config struct {
 	Self        topology.Member // this node's ID, incarnation and roles
 	Joining     bool            // if true, the node serves nothing until it gets its first member list
@@ -75,6 +75,10 @@ type Config struct {
 	Tracer      *tracing.Tracer
 	Limits      trouter.Limits
 	Fatal       func(error) // shuts the process down after an unrecoverable error; if nil, the process panics
+
+	// ClockCovers reports whether Latest is not behind another node's time, by a reading that is at most maxAge old. It is
+	// nil for a node without a cluster.
+	ClockCovers func(node string, maxAge time.Duration) bool
 }
 
 // System is the facade for the actors of one node and the client for all actors of the cluster. Its
@@ -153,7 +157,7 @@ func (s *System) newNode(c Config) *cluster.Node {
 		},
 		Hooks: cluster.Hooks{
 			Notify:  func(n *messages.Notify) { s.gateway.Deliverer.OnNotify(n) },
-			Control: s.onUnhandled, Changed: s.onMembersChanged, Reregister: s.reregister,
+			Control: s.onUnhandled, Changed: s.onMembersChanged, Reregister: s.onLoss,
 			Handoff: handoff.Mover{Env: s.env}.Run, PaceHandoff: s.BackgroundGate(minHandoffRate).Wait,
 		},
 	})
@@ -166,15 +170,17 @@ func (s *System) startActors(c Config) {
 	s.tenants = tenant.Client{Env: e, Writes: s.writes}
 	s.subscriptions = subscription.Service{Env: e, Writes: s.writes}
 	s.gateway = endpoint.NewGateway(endpoint.Config{
-		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(),
-		CompareSessions: func() { s.sessions.CompareSoon() },
+		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(), Standalone: !c.Joining && c.ClockCovers == nil,
+		CompareSessions: func() { s.sessions.CompareSoon() }, ClockCovers: c.ClockCovers,
 	})
 	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: func() group.Limits { return group.LimitsFor(machine.Memory()) }})
 	s.owner = user.NewOwner(user.Config{
 		Env: e, Writes: s.writes, Store: c.Store, Local: &s.gateway.Deliverer, HostSubscription: s.subscriptions.Host,
 		KeepsHistory: s.data.History.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },
 	})
-	s.interest = interest.NewSync(e, interest.Gateway{Sums: s.gateway.Sums(), Busy: s.gateway.Reregistering, Reregister: s.reregister})
+	s.interest = interest.NewSync(e, interest.Gateway{
+		Sums: s.gateway.Sums(), VersionSums: s.gateway.VersionSums(), Busy: s.gateway.Reregistering, Reregister: s.reregister,
+	})
 	s.sessions = interest.NewSync(e, interest.Gateway{Sums: s.gateway.SessionSums(), Sessions: true, Reregister: s.gateway.Restate})
 	cluster.Handle(s.node, s.onServing)
 	cluster.Handle(s.node, s.admission.OnBarrier)
@@ -186,6 +192,7 @@ func (s *System) startActors(c Config) {
 		}
 		s.env.Tables.Restart()
 		s.sessions.CompareSoon()
+		s.interest.CompareSoon()
 		e.Metrics.Stalls.Inc()
 	})
 }
@@ -233,7 +240,13 @@ func (s *System) onServing(_ string, m *messages.Serving, _ func(proto.Message))
 		return
 	}
 	s.owner.StartGrace(set)
-	s.reregister(set)
+	s.onLoss(set)
+}
+
+// onLoss handles a sign that registrations in the shards were lost. The new ones may be lost too, so a comparison follows.
+func (s *System) onLoss(shards shard.Set) {
+	s.reregister(shards)
+	s.interest.CompareSoon()
 }
 
 // reregister makes this gateway's endpoints register again with the users of the shards, whose owner may have lost its

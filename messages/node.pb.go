@@ -1125,15 +1125,17 @@ func (x *ReleaseSubscription) GetEndpoint() string {
 	return ""
 }
 
-// Register tells a publisher that an endpoint watches it. If the publisher's version is newer than have, it sends a
-// Notify to that endpoint.
+// Register tells a publisher that an endpoint watches it. Unless the endpoint has the right state, the publisher
+// sends it a Notify with a version above have.
 type Register struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Viewer        *User                  `protobuf:"bytes,1,opt,name=viewer,proto3" json:"viewer,omitempty"`
 	Gateway       string                 `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"`    // node#incarnation
 	Endpoint      uint32                 `protobuf:"varint,3,opt,name=endpoint,proto3" json:"endpoint,omitempty"` // number of the endpoint on its gateway
 	Have          uint64                 `protobuf:"fixed64,4,opt,name=have,proto3" json:"have,omitempty"`
-	Newest        uint64                 `protobuf:"fixed64,5,opt,name=newest,proto3" json:"newest,omitempty"` // the newest version that any endpoint of the gateway has
+	Newest        uint64                 `protobuf:"fixed64,5,opt,name=newest,proto3" json:"newest,omitempty"`      // the newest version that any endpoint of the gateway has
+	Content       uint32                 `protobuf:"fixed32,6,opt,name=content,proto3" json:"content,omitempty"`    // checksum of the state that the endpoint has; 0 if unknown, as before protocol 11
+	Returning     bool                   `protobuf:"varint,7,opt,name=returning,proto3" json:"returning,omitempty"` // although have is 0, the client may still show a state, which a guess must not replace
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1201,6 +1203,20 @@ func (x *Register) GetNewest() uint64 {
 		return x.Newest
 	}
 	return 0
+}
+
+func (x *Register) GetContent() uint32 {
+	if x != nil {
+		return x.Content
+	}
+	return 0
+}
+
+func (x *Register) GetReturning() bool {
+	if x != nil {
+		return x.Returning
+	}
+	return false
 }
 
 // Registers combines one endpoint's Register or Unregister messages to several users on the same node.
@@ -1286,6 +1302,8 @@ type Wanted struct {
 	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Have          uint64                 `protobuf:"fixed64,2,opt,name=have,proto3" json:"have,omitempty"`
 	Newest        uint64                 `protobuf:"fixed64,3,opt,name=newest,proto3" json:"newest,omitempty"`
+	Content       uint32                 `protobuf:"fixed32,4,opt,name=content,proto3" json:"content,omitempty"`
+	Returning     bool                   `protobuf:"varint,5,opt,name=returning,proto3" json:"returning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1339,6 +1357,20 @@ func (x *Wanted) GetNewest() uint64 {
 		return x.Newest
 	}
 	return 0
+}
+
+func (x *Wanted) GetContent() uint32 {
+	if x != nil {
+		return x.Content
+	}
+	return 0
+}
+
+func (x *Wanted) GetReturning() bool {
+	if x != nil {
+		return x.Returning
+	}
+	return false
 }
 
 type Unregister struct {
@@ -2433,7 +2465,7 @@ type Adopt struct {
 	Elements      []*Element             `protobuf:"bytes,1,rep,name=elements,proto3" json:"elements,omitempty"` // the elements of the whole record
 	State         *State                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Version       uint64                 `protobuf:"fixed64,3,opt,name=version,proto3" json:"version,omitempty"`
-	Told          uint64                 `protobuf:"fixed64,4,opt,name=told,proto3" json:"told,omitempty"` // the newest version that was sent to watchers but is not stored
+	Told          uint64                 `protobuf:"fixed64,4,opt,name=told,proto3" json:"told,omitempty"` // the newest version that was sent to watchers but is not stored; not used since protocol 11
 	Hosts         []*Host                `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	Registrations []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"`                                                                    // all watchers, sent in the last part; if empty, they register again themselves
 	Endings       []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"`                                                                              // the devices that are absent, but whose sessions have not ended yet
@@ -2656,6 +2688,7 @@ type InterestDigest struct {
 	Shards        []byte                 `protobuf:"bytes,2,opt,name=shards,proto3" json:"shards,omitempty"`      // bitmap of 4,096 shards
 	Sums          []uint64               `protobuf:"fixed64,3,rep,packed,name=sums,proto3" json:"sums,omitempty"` // one for each shard in the bitmap, in order
 	Sessions      bool                   `protobuf:"varint,4,opt,name=sessions,proto3" json:"sessions,omitempty"` // the sums are over the devices' sessions instead; from protocol 11 on
+	Contents      bool                   `protobuf:"varint,5,opt,name=contents,proto3" json:"contents,omitempty"` // the sums are over each watch's content, and not over the newest versions; from protocol 11 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2714,6 +2747,13 @@ func (x *InterestDigest) GetSums() []uint64 {
 func (x *InterestDigest) GetSessions() bool {
 	if x != nil {
 		return x.Sessions
+	}
+	return false
+}
+
+func (x *InterestDigest) GetContents() bool {
+	if x != nil {
+		return x.Contents
 	}
 	return false
 }
@@ -3927,23 +3967,27 @@ const file_node_proto_rawDesc = "" +
 	"\x04more\x18\x03 \x01(\bR\x04more\"X\n" +
 	"\x13ReleaseSubscription\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
-	"\bendpoint\x18\x02 \x01(\tR\bendpoint\"\x97\x01\n" +
+	"\bendpoint\x18\x02 \x01(\tR\bendpoint\"\xcf\x01\n" +
 	"\bRegister\x12)\n" +
 	"\x06viewer\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x06viewer\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x1a\n" +
 	"\bendpoint\x18\x03 \x01(\rR\bendpoint\x12\x12\n" +
 	"\x04have\x18\x04 \x01(\x06R\x04have\x12\x16\n" +
-	"\x06newest\x18\x05 \x01(\x06R\x06newest\"\xad\x01\n" +
+	"\x06newest\x18\x05 \x01(\x06R\x06newest\x12\x18\n" +
+	"\acontent\x18\x06 \x01(\aR\acontent\x12\x1c\n" +
+	"\treturning\x18\a \x01(\bR\treturning\"\xad\x01\n" +
 	"\tRegisters\x12)\n" +
 	"\x06viewer\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x06viewer\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x1a\n" +
 	"\bendpoint\x18\x03 \x01(\rR\bendpoint\x12+\n" +
 	"\x06wanted\x18\x04 \x03(\v2\x13.rollcall.v1.WantedR\x06wanted\x12\x12\n" +
-	"\x04over\x18\x05 \x01(\bR\x04over\"[\n" +
+	"\x04over\x18\x05 \x01(\bR\x04over\"\x93\x01\n" +
 	"\x06Wanted\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x12\n" +
 	"\x04have\x18\x02 \x01(\x06R\x04have\x12\x16\n" +
-	"\x06newest\x18\x03 \x01(\x06R\x06newest\"B\n" +
+	"\x06newest\x18\x03 \x01(\x06R\x06newest\x12\x18\n" +
+	"\acontent\x18\x04 \x01(\aR\acontent\x12\x1c\n" +
+	"\treturning\x18\x05 \x01(\bR\treturning\"B\n" +
 	"\n" +
 	"Unregister\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x1a\n" +
@@ -4051,12 +4095,13 @@ const file_node_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x1e\n" +
 	"\n" +
 	"registered\x18\x02 \x01(\bR\n" +
-	"registered\"v\n" +
+	"registered\"\x92\x01\n" +
 	"\x0eInterestDigest\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
 	"\x06shards\x18\x02 \x01(\fR\x06shards\x12\x16\n" +
 	"\x04sums\x18\x03 \x03(\x06B\x02\x10\x01R\x04sums\x12\x1a\n" +
-	"\bsessions\x18\x04 \x01(\bR\bsessions\"\\\n" +
+	"\bsessions\x18\x04 \x01(\bR\bsessions\x12\x1a\n" +
+	"\bcontents\x18\x05 \x01(\bR\bcontents\"\\\n" +
 	"\fInterestDiff\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\fR\x06shards\x12\x16\n" +
 	"\x04sums\x18\x02 \x03(\x06B\x02\x10\x01R\x04sums\x12\x1c\n" +

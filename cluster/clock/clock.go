@@ -15,6 +15,7 @@ package clock
 
 import (
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -43,8 +44,9 @@ type Clock struct {
 	reference atomic.Pointer[reference] // never nil
 	lead      atomic.Pointer[lead]      // nil until another node's clock has been ahead
 
-	mu    sync.Mutex
-	peers map[string]peerClock
+	mu     sync.Mutex
+	peers  map[string]peerClock
+	former map[string]peerClock // the readings that Forget has dropped; only Covers uses them
 }
 
 // reference is the result of the last check for a jump of the machine's clock (see Clock.judge).
@@ -63,7 +65,7 @@ type peerClock struct {
 
 // New returns a Clock that calls read to get the machine's time.
 func New(read func() time.Time, log *slog.Logger) *Clock {
-	c := &Clock{read: read, log: log, peers: map[string]peerClock{}}
+	c := &Clock{read: read, log: log, peers: map[string]peerClock{}, former: map[string]peerClock{}}
 	c.reference.Store(&reference{at: read()})
 	return c
 }
@@ -167,8 +169,11 @@ func (c *Clock) Heard(peer string, unix, offset int64) (first bool) {
 func (c *Clock) Forget(keep func(peer string) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id := range c.peers {
+	now := c.read()
+	maps.DeleteFunc(c.former, func(_ string, s peerClock) bool { return now.Sub(s.at) > rememberTime })
+	for id, s := range c.peers {
 		if !keep(id) {
+			c.former[id] = s
 			delete(c.peers, id)
 		}
 	}

@@ -116,7 +116,7 @@ func (n *Node) openActors(c *Config) (err error) {
 	n.actors, err = actors.New(actors.Config{
 		Self: n.self, Joining: c.Cluster != nil && len(c.Cluster.Join)+len(c.Cluster.Met) > 0, Seed: n.store.Node(),
 		Store: n.replicator, Replicator: n.replicator, Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.actorMetrics, Limits: trouter.DefaultLimits,
-		Fatal: c.Fatal, Tracer: n.tracer, Revocations: n.store, Latest: n.clock.Latest,
+		Fatal: c.Fatal, Tracer: n.tracer, Revocations: n.store, Latest: n.clock.Latest, ClockCovers: n.clockCovers(c),
 	})
 	if err != nil {
 		return err
@@ -221,6 +221,14 @@ func (n *Node) setPeers(list []topology.Member) {
 	n.clock.Forget(func(peer string) bool {
 		return slices.ContainsFunc(list, func(m topology.Member) bool { return m.ID == peer })
 	})
+}
+
+// clockCovers returns the value of actors.Config.ClockCovers.
+func (n *Node) clockCovers(c *Config) func(string, time.Duration) bool {
+	if c.Cluster == nil {
+		return nil
+	}
+	return n.clock.Covers
 }
 
 // watchClock starts the clock guard. A standalone node has no other clock to compare its own with.

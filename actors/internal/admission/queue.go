@@ -47,6 +47,13 @@ func (c *Control) ExpectLogin(after time.Duration) {
 	}
 }
 
+// LoginsQueued reports whether clients that were kept waiting are still expected.
+func (c *Control) LoginsQueued() bool {
+	c.queue.mu.Lock()
+	defer c.queue.mu.Unlock()
+	return c.queue.armed
+}
+
 // due reports whether to announce now, and if so sets the timer again.
 func (q *loginQueue) due(now time.Time) bool {
 	q.mu.Lock()

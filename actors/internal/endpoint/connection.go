@@ -77,6 +77,7 @@ func (e *endpoint) onAttach(m *attach) {
 	resumed := e.resumes(m.Session, m.Ack)
 	if !resumed {
 		e.begin()
+		e.noteOrigin(m)
 	}
 	e.followPolicy()
 	if e.setGrant(m.Grant); !resumed {
@@ -87,7 +88,7 @@ func (e *endpoint) onAttach(m *attach) {
 	}
 	e.reportHiding()
 	e.client.conn.Welcome(Attached{
-		Address: e.address(), Session: e.resumeToken.String(), Resumed: resumed, Watching: e.watches.count(),
+		Address: e.address(), Session: e.sessionID(), Resumed: resumed, Watching: e.watches.count(),
 		LazyAcks: m.LazyAcks, UnstoredList: e.watches.unstored,
 	})
 	e.client.unwritten = true
@@ -101,7 +102,7 @@ func (e *endpoint) onAttach(m *attach) {
 // resumes reports whether a client can resume its session. The session argument must match the resume token, and the
 // queue must still hold every batch after last, the last sequence number that the client received.
 func (e *endpoint) resumes(session string, last uint64) bool {
-	return e.resumeToken != (secret{}) && session == e.resumeToken.String() && e.postedAck <= last && last <= e.queue.LastSeq()
+	return e.resumeToken != (secret{}) && session == e.sessionID() && e.postedAck <= last && last <= e.queue.LastSeq()
 }
 
 func (e *endpoint) limitsFor(lazyAcks bool) *trouter.Limits {
@@ -120,7 +121,7 @@ var callLimits = trouter.Limits{
 	Window: 1, BatchItems: 100, BatchBytes: 128 << 10, QueueBytes: 256 << 10, TTL: 24 * time.Hour, Stall: 24 * time.Hour,
 }
 
-// begin starts a new delivery session, discarding the old one's queue and sent versions.
+// begin starts a new delivery session, discarding the old one's queue.
 func (e *endpoint) begin() {
 	e.resumeToken, e.postedAck = newSecret(), 0
 	e.queue = trouter.Queue[*Update]{}
@@ -131,7 +132,7 @@ func (e *endpoint) begin() {
 		e.mask.known = false
 	}
 	for i := range e.watches.list {
-		e.watches.list[i].setVersion(0)
+		e.watches.restart(&e.watches.list[i])
 	}
 }
 

@@ -1,14 +1,17 @@
 package endpoint
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/numbering"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/messages"
@@ -22,19 +25,29 @@ type Update struct {
 	Publisher presence.UserID
 	Version   presence.Version
 	State     presence.State
-	received  int64         // when the front end received the publish, in unix ns; 0 if no publish caused the update
-	due       int64         // received plus the delay added by pacing; 0 if unknown
-	span      *tracing.Span // traces the delivery by this gateway
-	arrived   time.Time     // when the update reached this gateway; zero for a snapshot
-	// replaces is set only if an endpoint has put a version of its own into Version, for its mask. It holds the
-	// version that the publisher's owner sent.
-	replaces presence.Version
-	of       *watchedUser
-	renders  [4]render
+	received  int64             // when the front end received the publish, in unix ns; 0 if no publish caused the update
+	due       int64             // received plus the delay added by pacing; 0 if unknown
+	span      *tracing.Span     // traces the delivery by this gateway
+	arrived   time.Time         // when the update reached this gateway; zero for a snapshot
+	offered   *Update           // what the owner sent, if an endpoint has changed the version or the state; otherwise nil
+	content   numbering.Content // of State; not set beside offered
+	of        *watchedUser
+	renders   [4]render
 }
 
 // ownerVersion returns the version with which the publisher's owner sent the update.
-func (u *Update) ownerVersion() presence.Version { return cmp.Or(u.replaces, u.Version) }
+func (u *Update) ownerVersion() presence.Version { return cmp.Or(u.offered, u).Version }
+
+// numbered returns the update under version v.
+func (u *Update) numbered(v presence.Version) *Update {
+	if v == u.Version {
+		return u
+	}
+	return &Update{
+		Publisher: u.Publisher, Version: v, State: u.State, received: u.received, due: u.due, span: u.span, arrived: u.arrived,
+		offered: u, of: u.of,
+	}
+}
 
 // render caches one encoding of an Update.
 type render struct{ b atomic.Pointer[[]byte] }
@@ -58,7 +71,19 @@ func (u *Update) JSON(viewer presence.TenantID) []byte {
 	if b := r.made(); b != nil {
 		return b
 	}
+	if o := u.offered; o != nil && o.State == u.State && o.Version < u.Version {
+		return raiseInJSON(o.JSON(viewer), u.Version)
+	}
 	return r.keep(messages.EncodeItemJSON(u.name(home), u.Version, u.State))
+}
+
+// raiseInJSON returns a copy of an item with a higher version, at a small part of the cost of encoding it.
+func raiseInJSON(item []byte, v presence.Version) []byte {
+	const field, width = `,"version":"A`, 20 // quotation marks within a text are escaped, so only the field can match
+	digits := strconv.AppendUint(make([]byte, 0, width), uint64(v), 10)
+	item = bytes.Clone(item)
+	copy(item[bytes.Index(item, []byte(field))+len(field)+width-len(digits):], digits)
+	return item
 }
 
 // Proto returns the update as an encoded messages.PresenceItem, for a viewer of the given tenant.
@@ -137,7 +162,7 @@ func (t *Deliverer) OnNotify(n *messages.Notify) {
 func (t *Deliverer) FanOut(c interest.Change, to []uint32) {
 	u := &Update{Publisher: c.Publisher, Version: c.Version, State: c.State, received: c.Received, due: c.Due}
 	u.of = t.watched.onVersion(u.Publisher, u.Version, len(to))
-	u.arrived = t.env.Now()
+	u.arrived, u.content = t.env.Now(), numbering.ContentOf(&u.State, nil)
 	if c.Trace != "" {
 		u.span = t.env.Tracer.Child(c.Trace, write.SpanDeliver, u.arrived)
 		u.span.SetInt("rollcall.watchers", len(to))

@@ -14,6 +14,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/numbering"
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -56,6 +57,8 @@ type endpoint struct {
 	client  connection
 	session deviceSession
 	watches endpointWatches
+	numbers numbering.Watcher
+	origin  origin
 	mask    *mask // nil until the tenant has mutual hiding, or a token has a grant
 
 	limits  *trouter.Limits
@@ -210,20 +213,14 @@ func (e *endpoint) onUpdate(u *Update) {
 		e.watches.onUnwanted(u.Publisher)
 		return
 	}
-	w := &e.watches.list[i]
-	if e.mask != nil {
-		if u = e.admit(u, w); u == nil {
-			return
-		}
+	if w := &e.watches.list[i]; e.mask != nil {
+		u = e.admit(u, w)
+	} else {
+		u = e.watches.take(u, w)
 	}
-	if w.version() == 0 {
-		e.watches.wave.answered()
-	}
-	if u.ownerVersion() <= w.version() {
-		e.gw.Metrics.Stale.Inc()
+	if u == nil {
 		return
 	}
-	w.setVersion(u.ownerVersion())
 	if e.due == 0 {
 		e.due = u.due
 	}
@@ -322,7 +319,7 @@ func (e *endpoint) sendAgain(batches []trouter.Batch[*Update]) {
 		e.gw.Metrics.Resends.Inc()
 		b.Items = slices.DeleteFunc(slices.Clone(b.Items), func(it trouter.Item[*Update]) bool {
 			i, ok := e.watches.find(it.Value.of)
-			return !ok || e.watches.list[i].version() != it.Value.ownerVersion() || e.mask.conceals(it.Value, &e.watches.list[i], e.key.User)
+			return !ok || e.watches.list[i].outdates(it.Value)
 		})
 		e.send(b)
 	}
@@ -389,6 +386,7 @@ func (e *endpoint) onTick() {
 		e.client.disconnect(CloseSlow)
 	}
 	e.sendAgain(e.queue.Due(now))
+	e.repeatStates(now)
 	if e.client.conn != nil && !now.Before(e.client.checkAt) {
 		e.client.check(now)
 	}
@@ -411,6 +409,9 @@ func (e *endpoint) arm(now time.Time) {
 	}
 	if at := e.session.stateAt; at != 0 && at < next.UnixMilli() {
 		next = time.UnixMilli(at)
+	}
+	if e.origin.repeat && e.repeatAt(now).Before(next) {
+		next = e.repeatAt(now)
 	}
 	if next.Before(now) {
 		next = now

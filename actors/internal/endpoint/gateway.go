@@ -30,8 +30,10 @@ type Config struct {
 	Admission  *admission.Control
 	Limits     trouter.Limits
 	LazyLimits trouter.Limits // the queue limits for clients that may delay their acknowledgements
+	Standalone bool           // the node has no cluster
 
-	CompareSessions func() // asks for a comparison of SessionSums with the owners; it must not block
+	CompareSessions func()                                       // asks for a comparison of SessionSums with the owners; it must not block
+	ClockCovers     func(node string, maxAge time.Duration) bool // see actors.Config; may be nil
 }
 
 // Gateway is this node in its role as the host of endpoints. Its methods are safe for concurrent use. The methods of
@@ -104,6 +106,9 @@ func (g *Gateway) Reregistering() bool { return g.pacer.busy() || g.Observer.beh
 
 // Sums returns the checksums of this gateway's registrations.
 func (g *Gateway) Sums() *interest.Sums { return &g.watched.sums }
+
+// VersionSums is like Sums for the owners that do not compare content.
+func (g *Gateway) VersionSums() *interest.Sums { return &g.watched.versionSums }
 
 // Count returns the numbers of endpoints, of watched users and of watches.
 func (g *Gateway) Count() (endpoints, users, watches int) {

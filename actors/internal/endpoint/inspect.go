@@ -264,9 +264,9 @@ func (c *trackedChange) inQueue(e *endpoint) Progress {
 	for held := range e.queue.All() {
 		switch {
 		case held.Value.of != c.watched:
-		case held.Value.Version < c.version:
+		case held.Value.ownerVersion() < c.version:
 			behind = true
-		case behind, held.Value.Version == c.version, uint64(c.version) == c.owner.Version, held.Since.Sub(c.made()) < queueClockStep:
+		case behind, held.Value.ownerVersion() == c.version, uint64(c.version) == c.owner.Version, held.Since.Sub(c.made()) < queueClockStep:
 			return e.unacknowledged(held.Sent)
 		default:
 			return Progress{Status: Uncertain, Why: "a later change waits for it; acknowledgements before that are not kept"}

@@ -3,6 +3,7 @@ package endpoint
 import (
 	"slices"
 
+	"rollcall/actors/internal/numbering"
 	"rollcall/internal/base/grant"
 	"rollcall/presence"
 )
@@ -10,16 +11,11 @@ import (
 // mask is the state of an endpoint whose client may get PresenceUnknown in place of states that their owners allow. That has
 // two causes. The token's grant may not cover a user. And under mutual hiding, a user who hides from others sees nobody
 // either. Such an endpoint always watches its own user, to learn whether that user is hiding.
-//
-// A client ignores a state unless its version is higher than the last, and the owners of the watched users do not know of
-// the mask. The endpoint therefore makes its own versions for the PresenceUnknown states, and for the real states that
-// follow them.
 type mask struct {
-	grant    *grant.Grant   // of the latest token; nil if that has none
-	known    bool           // the owner has said whether the user hides; until then the client gets no states of others
-	hiding   bool           // the user sees nobody else
-	unlisted bool           // the endpoint's own user is not on the client's watch list
-	clock    presence.Clock // makes the endpoint's own versions; the client may have any version up to clock.Last()
+	grant    *grant.Grant // of the latest token; nil if that has none
+	known    bool         // the owner has said whether the user hides; until then the client gets no states of others
+	hiding   bool         // the user sees nobody else
+	unlisted bool         // the endpoint's own user is not on the client's watch list
 }
 
 // policyChanged tells an endpoint that its tenant has mutual hiding.
@@ -75,7 +71,7 @@ func (ws *endpointWatches) applyWithOwnUser(targets []presence.UserID, all bool)
 		ws.wave = registrationWave{}
 	}
 	if i, _ := ws.find(own); !m.known || listed && m.unlisted {
-		ws.list[i].setVersion(0)
+		ws.restart(&ws.list[i])
 		ws.wave.pending = append(ws.wave.pending, own)
 	}
 	if m.unlisted = !listed; m.unlisted {
@@ -97,31 +93,36 @@ func (e *endpoint) admit(u *Update, w *watchEntry) *Update {
 	if w.version() == 0 { // from now on applyGrant keeps the flag current
 		w.setUngranted(!e.grants(u.Publisher))
 	}
-	hidden := m.hiding || w.ungranted()
 	switch {
 	case u.Publisher == e.key.User:
-		// The Hiding flag can change without a new version, so an equal version counts too.
-		if u.Version >= w.version() && (!m.known || m.hiding != u.State.Hiding) {
-			e.setHiding(u.State.Hiding)
-		}
-		if !m.unlisted {
-			return u
-		}
-		if w.version() == 0 {
-			e.watches.wave.answered()
-		}
-		w.setVersion(max(w.version(), u.Version))
+		return e.admitOwn(u, w)
+	case !m.known:
 		return nil
-	case !m.known, hidden && w.version() != 0:
+	case w.version() != 0 || !m.hiding && !w.ungranted():
+		return e.watches.take(u, w)
+	}
+	watch := w.watch()
+	v := e.numbers.Conceal(&watch, u.Version, u.content, e.gw.Latest(e.gw.Now()))
+	e.watches.set(w, u.of, watch)
+	e.watches.wave.answered()
+	return &Update{Publisher: u.Publisher, Version: v, offered: u, of: u.of}
+}
+
+// admitOwn is like admit for the endpoint's own user.
+func (e *endpoint) admitOwn(u *Update, w *watchEntry) *Update {
+	m := e.mask
+	taken := e.watches.take(u, w)
+	switch {
+	case m.known && m.hiding == u.State.Hiding:
+	case u.Version == w.version(): // the Hiding flag can change without a new version
+		e.setHiding(u.State.Hiding)
+	case u.Version > numbering.Lowest:
+		e.watches.doubt(u.of)
+	}
+	if m.unlisted {
 		return nil
-	case !hidden && u.Version > m.clock.Last():
-		return u
 	}
-	own := &Update{Publisher: u.Publisher, Version: m.clock.Next(e.gw.Latest(e.gw.Now())), replaces: u.Version, of: u.of}
-	if !hidden {
-		own.State = u.State
-	}
-	return own
+	return taken
 }
 
 // setHiding records whether the endpoint's user is hiding. It discards the queued states of all other users, and asks
@@ -129,7 +130,7 @@ func (e *endpoint) admit(u *Update, w *watchEntry) *Update {
 func (e *endpoint) setHiding(hiding bool) {
 	m, ws := e.mask, &e.watches
 	m.known, m.hiding = true, hiding
-	m.clock.Next(e.gw.Latest(e.gw.Now()))
+	e.numbers.Assume(e.gw.Latest(e.gw.Now())) // another endpoint may have concealed states from this client
 	ws.wave = registrationWave{}
 	for i := range ws.list {
 		w := &ws.list[i]
@@ -142,13 +143,7 @@ func (e *endpoint) setHiding(hiding bool) {
 
 // askAgain discards the queued state of a watched user whose mask has changed, and asks for a new one.
 func (e *endpoint) askAgain(w *watchEntry, of *watchedUser) {
-	e.mask.clock.Observe(w.version())
-	w.setVersion(0)
+	e.watches.restart(w)
 	e.queue.Drop(w.number)
 	e.watches.wave.pending = append(e.watches.wave.pending, of)
-}
-
-// conceals reports whether an update that was sent earlier shows more than the client may see now. m may be nil.
-func (m *mask) conceals(u *Update, w *watchEntry, own presence.UserID) bool {
-	return m != nil && u.Publisher != own && (m.hiding || w.ungranted()) && u.State != presence.State{}
 }

@@ -8,6 +8,7 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/numbering"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/shard"
@@ -54,6 +55,7 @@ type observerInbox struct {
 type observation struct {
 	update  *Update
 	blocked []uint64
+	doubted bool // a state with a lower version has followed
 }
 
 // observed is the Observer's registration with one user.
@@ -62,6 +64,7 @@ type observed struct {
 	version    presence.Version
 	askedAt    int64 // when the registration was last sent, in unix ms
 	alertedAt  int64 // when the owner last asked for a new registration, in unix ms
+	content    numbering.Content
 	wave       uint32
 	retries    uint8
 	registered bool
@@ -82,7 +85,10 @@ func (o *Observer) put(u *Update, blocked []uint64) {
 		o.inbox.states = map[presence.UserID]observation{}
 	}
 	if old, ok := o.inbox.states[u.Publisher]; !ok || u.Version >= old.update.Version {
-		o.inbox.states[u.Publisher] = observation{u, blocked}
+		o.inbox.states[u.Publisher] = observation{update: u, blocked: blocked}
+	} else {
+		old.doubted = true
+		o.inbox.states[u.Publisher] = old
 	}
 	if len(o.inbox.states) >= observerWave/2 || u.of == nil {
 		select {
@@ -148,7 +154,7 @@ func (o *Observer) Remove(users []presence.UserID) {
 			delete(o.users, u)
 			o.answered(x)
 			if x.queued = false; x.registered {
-				o.gw.watched.setRegistered(x.of, interest.Observer, false)
+				o.gw.watched.setRegistered(x.of, interest.Observer, x.content, false)
 				to := o.gw.Node.Towards(x.of.shard())
 				wanted[to] = append(wanted[to], &messages.Wanted{User: messages.FromUser(u)})
 			}
@@ -174,8 +180,7 @@ func (o *Observer) Poll(now time.Time, set func(u presence.UserID, s *presence.S
 			o.gw.Deliverer.unregister(u, interest.Observer)
 			continue
 		}
-		if o.answered(x); got.update.Version >= x.version {
-			x.version = got.update.Version
+		if o.answered(x); o.take(x, got) {
 			set(u, &got.update.State, got.blocked)
 		}
 	}
@@ -197,6 +202,23 @@ func (o *Observer) Poll(now time.Time, set func(u presence.UserID, s *presence.S
 		o.sendWave(now)
 	}
 	o.behind.Store(len(o.urgent)+len(o.queue) > 0)
+}
+
+// take reports whether a state replaces the one that the Observer has. Like an endpoint, it asks the owner about other
+// content with a lower version.
+func (o *Observer) take(x *observed, got observation) bool {
+	content, lower := numbering.ContentOf(&got.update.State, got.blocked), got.update.Version < x.version
+	if (got.doubted || lower && content != x.content) && o.gw.ownerComparesContent(x.of) {
+		x.queued, o.urgent = true, append(o.urgent, x)
+	}
+	if lower {
+		return false
+	}
+	if x.registered {
+		o.gw.watched.changeContent(x.of, interest.Observer, x.content, content)
+	}
+	x.version, x.content = got.update.Version, content
+	return true
 }
 
 func (x *observed) overdue(now time.Time) bool {
@@ -256,12 +278,12 @@ func (o *Observer) sendWave(now time.Time) {
 			o.awaited++
 		}
 		if !x.registered {
-			o.gw.watched.setRegistered(x.of, interest.Observer, true)
+			o.gw.watched.setRegistered(x.of, interest.Observer, x.content, true)
 		}
 		x.registered, x.awaited, x.wave, x.askedAt = true, true, o.wave, now.UnixMilli()
 		to := o.gw.Node.Towards(x.of.shard())
 		wanted[to] = append(wanted[to], &messages.Wanted{
-			User: messages.FromUser(x.of.id), Have: uint64(x.version), Newest: uint64(o.gw.watched.newest(x.of)),
+			User: messages.FromUser(x.of.id), Have: uint64(x.version), Newest: uint64(o.gw.watched.newest(x.of)), Content: uint32(x.content),
 		})
 		if o.awaitedOfWave++; o.awaitedOfWave == observerWave {
 			break

@@ -8,6 +8,7 @@ import (
 	"weak"
 
 	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/numbering"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -24,8 +25,8 @@ type watchedUser struct {
 
 	// The following fields are guarded by the mutex of the user's watchedUserShard.
 	endpointCount int32
-	sent          uint32               // the number of updates for the watching endpoints since EachWatched last ran
-	registrations uint64               // the sum of the registered endpoints' hashed numbers, for the checksum
+	sent          uint32 // the number of updates for the watching endpoints since EachWatched last ran
+	versions      interest.VersionShare
 	version       presence.Version     // the newest version received
 	snapshot      weak.Pointer[Update] // the latest snapshot, kept for sharing while any endpoint holds it
 }
@@ -34,9 +35,10 @@ func (p *watchedUser) shard() uint16 { return uint16(p.hash % shard.Count) }
 
 // watchedUsers holds one watchedUser for each user whom this gateway's endpoints watch.
 type watchedUsers struct {
-	seed   maphash.Seed
-	sums   interest.Sums // the checksums of this gateway's registrations
-	shards [watchedUserShards]watchedUserShard
+	seed        maphash.Seed
+	sums        interest.Sums // the checksums of this gateway's registrations
+	versionSums interest.Sums // see interest.VersionShare
+	shards      [watchedUserShards]watchedUserShard
 }
 
 type watchedUserShard struct {
@@ -110,16 +112,23 @@ func (p *watchedUsers) release(x *watchedUser) {
 	}
 }
 
-// setRegistered adds an endpoint's registration to the user's checksum, or removes it.
-func (p *watchedUsers) setRegistered(x *watchedUser, endpoint uint32, is bool) {
+// setRegistered adds an endpoint's registration to the user's checksum, or removes it. c is the content that it has.
+func (p *watchedUsers) setRegistered(x *watchedUser, endpoint uint32, c numbering.Content, is bool) {
 	s := &p.shards[x.number%watchedUserShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	change := shard.SplitMix(uint64(endpoint))
+	change := interest.Share(x.hash, endpoint, c)
 	if !is {
 		change = -change
 	}
-	p.alter(x, x.registrations+change, x.version)
+	p.sums.Add(x.hash, change)
+	x.versions.Register(endpoint, is)
+	p.setNewest(x, x.version)
+}
+
+// changeContent updates the checksum when a registered endpoint gets other content.
+func (p *watchedUsers) changeContent(x *watchedUser, endpoint uint32, from, to numbering.Content) {
+	p.sums.Change(x.shard(), interest.Share(x.hash, endpoint, from), interest.Share(x.hash, endpoint, to))
 }
 
 // newest returns the newest version of a user that this gateway has received.
@@ -142,7 +151,7 @@ func (p *watchedUsers) onVersion(id presence.UserID, v presence.Version, endpoin
 	}
 	x.sent += uint32(endpoints)
 	if v > x.version {
-		p.alter(x, x.registrations, v)
+		p.setNewest(x, v)
 	}
 	return x
 }
@@ -167,22 +176,21 @@ func (p *watchedUsers) onSnapshot(id presence.UserID, x *watchedUser, v presence
 		return &Update{Publisher: id, Version: v, State: state}
 	}
 	if v > x.version {
-		p.alter(x, x.registrations, v)
+		p.setNewest(x, v)
 	}
 	x.sent++
 	u := x.snapshot.Value()
 	if u == nil || u.Version != v || u.State != state {
-		u = &Update{Publisher: id, Version: v, State: state, of: x}
+		u = &Update{Publisher: id, Version: v, State: state, of: x, content: numbering.ContentOf(&state, nil)}
 		x.snapshot = weak.Make(u)
 	}
 	return u
 }
 
-// alter sets a user's registrations and version, and updates the checksum. The caller must hold the shard's lock.
-func (p *watchedUsers) alter(x *watchedUser, endpoints uint64, v presence.Version) {
-	from := interest.Share(x.hash, x.registrations, x.version)
-	x.registrations, x.version = endpoints, v
-	p.sums.Change(x.shard(), from, interest.Share(x.hash, endpoints, v))
+// setNewest sets a user's newest version. The caller must hold the shard's lock.
+func (p *watchedUsers) setNewest(x *watchedUser, v presence.Version) {
+	x.version = v
+	x.versions.Count(&p.versionSums, x.hash, v)
 }
 
 // count returns the number of watched users and the total number of watches.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/numbering"
 	"rollcall/cluster"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -22,11 +24,17 @@ type endpointWatches struct {
 	renewAt        int64                                // when the stored list is next renewed, in unix seconds
 }
 
-// watchEntry is one watched user with the newest version that the endpoint has received.
+// watchEntry is one watched user with its numbering.Watch, packed into 16 bytes.
 type watchEntry struct {
 	number    uint32 // the watchedUser's number
 	high, low uint32 // the version, split to avoid padding; high also holds the flag bits
+	state     uint32 // the content, currentBit and concealedBit
 }
+
+const (
+	currentBit = 1 << (numbering.ContentBits + iota)
+	concealedBit
+)
 
 // The flags of a watchEntry are kept in the top bits of its version. A version is a time, so it leaves those bits zero
 // until the year 3084.
@@ -37,12 +45,45 @@ const (
 	watchFlags    = registeredBit | lostBit | ungrantedBit
 )
 
-func (w *watchEntry) version() presence.Version {
-	return presence.Version(w.high&^watchFlags)<<32 | presence.Version(w.low)
+func (w *watchEntry) watch() numbering.Watch {
+	return numbering.Watch{
+		Version: presence.Version(w.high&^watchFlags)<<32 | presence.Version(w.low), Content: numbering.Content(w.state % currentBit),
+		Current: w.state&currentBit != 0, Concealed: w.state&concealedBit != 0,
+	}
 }
 
-func (w *watchEntry) setVersion(v presence.Version) {
-	w.high, w.low = w.high&watchFlags|uint32(v>>32), uint32(v)
+func (w *watchEntry) setWatch(to numbering.Watch) {
+	w.high, w.low, w.state = w.high&watchFlags|uint32(to.Version>>32), uint32(to.Version), uint32(to.Content)
+	if to.Current {
+		w.state |= currentBit
+	}
+	if to.Concealed {
+		w.state |= concealedBit
+	}
+}
+
+// version returns the owner's version of the newest state, or 0 while the watch awaits its first.
+func (w *watchEntry) version() presence.Version {
+	if w.state&currentBit == 0 {
+		return 0
+	}
+	return w.watch().Version
+}
+
+// content is like version for the state's content.
+func (w *watchEntry) content() numbering.Content {
+	if w.state&currentBit == 0 {
+		return 0
+	}
+	return w.watch().Content
+}
+
+// outdates reports whether an update that was sent earlier is not what the client should have now.
+func (w *watchEntry) outdates(u *Update) bool {
+	if w.watch().Concealed {
+		return u.State != presence.State{}
+	}
+	return w.version() != u.ownerVersion() || w.content() != cmp.Or(u.offered, u).content
 }
 
 func (w *watchEntry) registered() bool { return w.high&registeredBit != 0 }
@@ -57,6 +98,50 @@ func (w *watchEntry) setUngranted(is bool) {
 	}
 }
 
+// set changes a watch, and the gateway's checksum with it.
+func (ws *endpointWatches) set(w *watchEntry, of *watchedUser, to numbering.Watch) {
+	was := w.content()
+	if w.setWatch(to); w.registered() {
+		ws.endpoint.gw.watched.changeContent(of, ws.endpoint.number, was, w.content())
+	}
+}
+
+// restart makes a watch await a first state.
+func (ws *endpointWatches) restart(w *watchEntry) {
+	watch := w.watch()
+	watch.Restart()
+	ws.set(w, ws.endpoint.gw.watched.at(w.number), watch)
+}
+
+// take applies an owner's update to a watch. It returns what to deliver, or nil.
+func (ws *endpointWatches) take(u *Update, w *watchEntry) *Update {
+	e, watch := ws.endpoint, w.watch()
+	if !watch.Current {
+		ws.wave.answered()
+	} else if u.Version <= watch.Version {
+		e.gw.Metrics.Stale.Inc()
+	}
+	verdict, v := e.numbers.Take(&watch, u.Version, u.content)
+	if ws.set(w, u.of, watch); verdict == numbering.Deliver {
+		return u.numbered(v)
+	}
+	if verdict == numbering.Ask {
+		ws.doubt(u.of)
+	}
+	return nil
+}
+
+// doubt has a user's owner check the endpoint's state.
+func (ws *endpointWatches) doubt(of *watchedUser) {
+	if ws.endpoint.gw.ownerComparesContent(of) && !slices.Contains(ws.wave.pending, of) {
+		ws.wave.pending = append(ws.wave.pending, of)
+	}
+}
+
+func (g *Gateway) ownerComparesContent(of *watchedUser) bool {
+	return interest.ComparesContent(g.Env, g.Node.Towards(of.shard()))
+}
+
 func (ws *endpointWatches) find(p *watchedUser) (int, bool) {
 	if p == nil {
 		return 0, false
@@ -69,7 +154,7 @@ func (ws *endpointWatches) find(p *watchedUser) (int, bool) {
 // ends with a linear scan, a cache line at a time. The CPU can overlap the memory reads of a scan, but not those of a
 // binary search.
 func (ws *endpointWatches) search(number uint32) int {
-	const stride = 5 // entries in a cache line
+	const stride = 4 // entries in a cache line
 	list, i, end := ws.list, 0, len(ws.list)
 	for end-i > 16*stride {
 		if half := (i + end) / 2; list[half].number < number {
@@ -120,6 +205,7 @@ func (ws *endpointWatches) setTargets(targets []presence.UserID, all bool) {
 		i, wanted := slices.BinarySearchFunc(targets, of.id, presence.UserID.Compare)
 		if !wanted {
 			gone = append(gone, w)
+			e.numbers.End(of.hash, w.watch())
 			e.queue.Drop(w.number)
 			ws.wave.remove(of, w.version() != 0)
 			continue
@@ -135,6 +221,7 @@ func (ws *endpointWatches) setTargets(targets []presence.UserID, all bool) {
 		if !had[i] {
 			p := e.gw.watched.acquire(t)
 			kept = append(kept, watchEntry{number: p.number})
+			kept[len(kept)-1].setWatch(e.numbers.Begin(p.hash))
 			ws.wave.pending = append(ws.wave.pending, p)
 		}
 	}
@@ -151,8 +238,10 @@ func (ws *endpointWatches) seedVersions() {
 		ws.clientVersions = nil
 	}
 	for i := range ws.list {
-		if w := &ws.list[i]; w.version() == 0 {
-			w.setVersion(ws.clientVersions[ws.endpoint.gw.watched.at(w.number).id])
+		w := &ws.list[i]
+		of := ws.endpoint.gw.watched.at(w.number)
+		if v := ws.clientVersions[of.id]; v != 0 && w.version() == 0 {
+			ws.set(w, of, numbering.Watch{Version: v, Current: true})
 		}
 	}
 	ws.clientVersions = nil
@@ -166,7 +255,7 @@ func (ws *endpointWatches) end(gone []watchEntry) {
 	for i := range gone {
 		of := e.gw.watched.at(gone[i].number)
 		if gone[i].registered() {
-			e.gw.watched.setRegistered(of, e.number, false)
+			e.gw.watched.setRegistered(of, e.number, gone[i].content(), false)
 			to := e.gw.Node.Towards(of.shard())
 			users[to] = append(users[to], &messages.Wanted{User: messages.FromUser(of.id)})
 		}
@@ -344,7 +433,7 @@ func (ws *endpointWatches) register(to string, publishers []*watchedUser) error 
 	for i, p := range publishers {
 		x := &each[i]
 		x.user.Tenant, x.user.Mri, x.wanted.User = p.id.Tenant[:], p.id.MRI, &x.user
-		x.wanted.Have, x.wanted.Newest = ws.markRegistered(p)
+		x.wanted.Have, x.wanted.Newest, x.wanted.Content, x.wanted.Returning = ws.markRegistered(p)
 		m.Wanted[i] = &x.wanted
 	}
 	return e.gw.Node.TellNode(to, m)
@@ -357,24 +446,24 @@ func (ws *endpointWatches) registerHere(publishers []*watchedUser) {
 	for i, p := range publishers {
 		r := &each[i]
 		r.Viewer, r.Gateway, r.Endpoint = e.viewer, e.gw.Node.Name, e.number
-		r.Have, r.Newest = ws.markRegistered(p)
+		r.Have, r.Newest, r.Content, r.Returning = ws.markRegistered(p)
 		if e.gw.Node.Tell(cluster.User(p.id), r) != nil {
 			e.gw.Metrics.Dropped.Inc() // a later call of askNext repeats the registration
 		}
 	}
 }
 
-// markRegistered marks a watch as registered. It returns the user's newest version at this endpoint and at its gateway.
-func (ws *endpointWatches) markRegistered(p *watchedUser) (have, newest uint64) {
+// markRegistered marks a watch as registered. It returns the fields of its messages.Register.
+func (ws *endpointWatches) markRegistered(p *watchedUser) (have, newest uint64, content uint32, returning bool) {
 	e := ws.endpoint
 	at, _ := ws.find(p)
 	w := &ws.list[at]
 	w.high &^= lostBit
 	if !w.registered() {
 		w.high |= registeredBit
-		e.gw.watched.setRegistered(p, e.number, true)
+		e.gw.watched.setRegistered(p, e.number, w.content(), true)
 	}
-	return uint64(w.version()), uint64(e.gw.watched.newest(p))
+	return uint64(w.version()), uint64(e.gw.watched.newest(p)), uint32(w.content()), e.mayShow(w, p)
 }
 
 // resync recovers from dropped updates by asking every watched user for its current state.
@@ -383,8 +472,13 @@ func (ws *endpointWatches) resync(now time.Time) {
 	e.gw.Metrics.Resyncs.Inc()
 	e.queue.Resynced()
 	ws.wave = ws.wave.afterOverflow(now)
+	ws.askAll()
+}
+
+// askAll asks every watched user for a first state.
+func (ws *endpointWatches) askAll() {
 	for i := range ws.list {
-		ws.list[i].setVersion(0)
-		ws.wave.pending = append(ws.wave.pending, e.gw.watched.at(ws.list[i].number))
+		ws.restart(&ws.list[i])
+		ws.wave.pending = append(ws.wave.pending, ws.endpoint.gw.watched.at(ws.list[i].number))
 	}
 }

@@ -3,14 +3,15 @@ package endpoint
 import (
 	"testing"
 
+	"rollcall/actors/internal/numbering"
 	"rollcall/presence"
 )
 
 func TestWatchEntryKeepsVersionAndFlagsApart(t *testing.T) {
 	for _, v := range []presence.Version{0, 1<<32 - 1, 1 << 32, 1<<61 - 1} {
 		plain, registered := watchEntry{}, watchEntry{high: registeredBit}
-		plain.setVersion(v)
-		registered.setVersion(v)
+		plain.setWatch(numbering.Watch{Version: v, Content: 1<<numbering.ContentBits - 1, Current: true})
+		registered.setWatch(numbering.Watch{Version: v, Content: 1<<numbering.ContentBits - 1, Current: true})
 		if plain.version() != v || registered.version() != v || plain.registered() || !registered.registered() {
 			t.Errorf("%d became %+v and %+v", v, plain, registered)
 		}

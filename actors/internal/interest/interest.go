@@ -7,6 +7,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"rollcall/actors/internal/numbering"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -56,13 +57,12 @@ func (s *Sums) Change(shard uint16, from, to uint64) {
 	}
 }
 
-// Share returns one user's contribution to a checksum. The endpoints argument is the sum of the hashed numbers of the
-// registered endpoints, and v is the newest version sent to the gateway.
-func Share(user, endpoints uint64, v presence.Version) uint64 {
-	if endpoints == 0 {
-		return 0
-	}
-	return shard.SplitMix(user ^ shard.SplitMix(endpoints) ^ shard.SplitMix(uint64(v)+1))
+// Add adds an amount to the checksum of a user's shard. user is the hash of the user's ID.
+func (s *Sums) Add(user, amount uint64) { s.Change(uint16(user%shard.Count), 0, amount) }
+
+// Share returns one registration's contribution to a checksum. c is the content that the endpoint has.
+func Share(user uint64, endpoint uint32, c numbering.Content) uint64 {
+	return shard.SplitMix(user ^ (uint64(endpoint)<<32 | uint64(c)))
 }
 
 // SessionShare returns the contribution of a user's session to a checksum of sessions.

@@ -19,10 +19,10 @@ const (
 	maxRechecks  = 20              // enough to last until about the next periodic comparison
 )
 
-// Sync finds registrations that were lost between this gateway and the owners. Every minute, and soon after a
-// membership change, it asks each owner in which shards their checksums differ. A difference may only mean that
-// registrations are in flight, so Sync asks a second time. If neither side's checksum of a shard has changed in
-// between, the endpoints register again with that shard's users.
+// Sync finds registrations that were lost between this gateway and the owners. Every minute, and soon after any
+// sign of a fault, it asks each owner in which shards their checksums differ. A difference may only mean that
+// registrations are in flight, so Sync asks a second time. If a shard's checksums still differ by the same
+// amount, the endpoints register again with that shard's users.
 //
 // A second Sync does the same for the sessions of the gateway's devices.
 type Sync struct {
@@ -40,10 +40,11 @@ type Sync struct {
 
 // Gateway is the part of the local gateway that a Sync uses.
 type Gateway struct {
-	Sums       *Sums
-	Sessions   bool            // the sums are over sessions
-	Busy       func() bool     // reports whether endpoints are still waiting to register again
-	Reregister func(shard.Set) // makes the endpoints register again with the users of the shards
+	Sums        *Sums
+	VersionSums *Sums           // replaces Sums for an owner that does not compare content; see VersionShare
+	Sessions    bool            // the sums are over sessions
+	Busy        func() bool     // reports whether endpoints are still waiting to register again
+	Reregister  func(shard.Set) // makes the endpoints register again with the users of the shards
 }
 
 // NewSync returns a Sync that is idle until Start or CompareAfter is called.
@@ -99,8 +100,9 @@ func (d *Sync) Close() {
 	}
 }
 
-// sumDifference holds a shard's checksum at this gateway (here) and at its owner (there).
-type sumDifference struct{ here, there uint64 }
+// sumDifference is a shard's checksum at this gateway minus that at its owner. Changes that reach both sides leave it as
+// it is, so a loss is found in a busy shard too.
+type sumDifference uint64
 
 // recheck is a scheduled second comparison of the shards whose checksums differed.
 type recheck struct {
@@ -173,10 +175,14 @@ func (d *Sync) compareInterest() {
 // askOwner sends checksums to an owner, and passes the shards that differ to the callback.
 func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]sumDifference)) {
 	m := &messages.InterestDigest{Gateway: d.env.Node.Name, Shards: shards.Bytes(), Sessions: d.gateway.Sessions}
+	sums := d.gateway.Sums
+	if m.Contents = ComparesContent(d.env, owner); !m.Contents && !m.Sessions {
+		sums = d.gateway.VersionSums
+	}
 	m.Sums = make([]uint64, 0, shards.Len())
 	here := new([shard.Count]uint64)
 	for shard := range shards.All() {
-		here[shard] = d.gateway.Sums[shard].Load()
+		here[shard] = sums[shard].Load()
 		m.Sums = append(m.Sums, here[shard])
 	}
 	d.sent.Add(1)
@@ -198,7 +204,7 @@ func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]su
 		}
 		differ, i := make(map[uint16]sumDifference, len(diff.Sums)), 0
 		for shard := range set.All() {
-			differ[shard] = sumDifference{here[shard], diff.Sums[i]}
+			differ[shard] = sumDifference(here[shard] - diff.Sums[i])
 			i++
 		}
 		then(differ)

@@ -7,6 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/numbering"
 	"rollcall/cluster"
 	"rollcall/internal/base/online"
 	"rollcall/messages"
@@ -25,7 +26,7 @@ const replicationTimeout = 5 * time.Second
 // While two nodes serve a user, a change often reaches watchers before it reaches the third copy.
 func (r *record) expects(v presence.Version, now time.Time) bool {
 	future := v.Millis() > now.Add(presence.MaxAhead).UnixMilli() // its age is unknown, and the wait would have no bound
-	return !future && !isMask(v) && !r.withheld() && !r.gone && now.Before(r.expectedBy(v, now))
+	return !future && !numbering.IsMask(v) && !r.withheld() && !r.gone && now.Before(r.expectedBy(v, now))
 }
 
 // expectedBy returns the local time by which the commit with version v should have arrived.
@@ -59,9 +60,6 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 		r.advance(c.Version, now)
 		announce = u.follow(c, now)
 	}
-	if announce && r.outranked && !recheck { // this state must not be raised above commits that are still on their way
-		u.watchers.awaited = max(u.watchers.awaited, r.sentAs)
-	}
 	if c.Version >= u.watchers.awaited {
 		u.watchers.awaited = 0
 	}
@@ -84,6 +82,9 @@ func (u *user) follow(c persistence.Commit, now time.Time) (announce bool) {
 	if f := r.pending; f != nil {
 		switch {
 		case c.Version <= f.version:
+		case f.state.Visible(c.State) && u.sessions.contested():
+			// The states will differ until the device has answered. Outbidding now would make the other owner do the same.
+			u.watchers.owe(c.Version)
 		case f.state.Visible(c.State):
 			u.commit(&pendingCommit{announceAlways: true})
 			// The two states differ, so announce this node's state again, with a version above the other owner's.
@@ -100,7 +101,7 @@ func (u *user) follow(c persistence.Commit, now time.Time) (announce bool) {
 		// adopted. The caller goes on to commit and announce any change of the local state.
 		return false
 	}
-	r.setState(c.State, c.Version)
+	r.state, r.version = c.State, c.Version
 	return true
 }
 
@@ -231,11 +232,10 @@ func (u *user) adoptState(m *messages.Adopt, now time.Time) (announce bool) {
 	if m.State == nil || v == 0 {
 		return false
 	}
-	r.advance(max(v, presence.Version(m.Told)), now)
-	u.watchers.announced = max(u.watchers.announced, presence.Version(m.Told))
+	r.advance(v, now)
 	if r.pending == nil && len(u.watchers.gateways) == 0 {
 		if v > r.version {
-			r.setState(messages.ToState(m.State), v)
+			r.state, r.version = messages.ToState(m.State), v
 		}
 		return false
 	}

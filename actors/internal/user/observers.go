@@ -54,14 +54,3 @@ func (w *watchers) blockedFor(endpoint uint32) []uint64 {
 func (g *gatewayWatchers) observed() bool {
 	return len(g.watchers) > 0 && g.watchers[len(g.watchers)-1].endpoint == interest.Observer
 }
-
-// reportBlocks sends the user's blocks, which may have changed, to the gateway's observer. It sends nothing while a new
-// owner is holding back an announcement (w.deferred). The state may be wrong during that time, and the announcement
-// will include the blocks.
-func (w *watchers) reportBlocks(g *gatewayWatchers) {
-	if !g.observed() || w.deferred != 0 {
-		return
-	}
-	view := g.watchers[len(g.watchers)-1].view
-	w.send(g, interest.Observer, max(g.sent, w.shownVersion(interest.ObserverID, view)), w.seen(view))
-}

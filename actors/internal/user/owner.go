@@ -104,6 +104,7 @@ func (o *Owner) onRegisters(_ string, m *messages.Registers, _ func(proto.Messag
 	for i, w := range m.Wanted {
 		if r := &each[i]; !m.Over {
 			r.Viewer, r.Gateway, r.Endpoint, r.Have, r.Newest = m.Viewer, m.Gateway, m.Endpoint, w.Have, w.Newest
+			r.Content, r.Returning = w.Content, w.Returning
 			msg = r
 		}
 		u, err := messages.ToUser(w.User)
@@ -120,8 +121,10 @@ func (o *Owner) onInterestDigest(_ string, m *messages.InterestDigest, reply fun
 	var sums *interest.Sums
 	if m.Sessions {
 		sums = &o.holders.of(m.Gateway).sums
-	} else if g := o.gateways.known(m.Gateway); g != nil {
+	} else if g := o.gateways.known(m.Gateway); g != nil && m.Contents {
 		sums = &g.sums
+	} else if g != nil {
+		sums = &g.versionSums
 	}
 	reply(interest.Compare(o.Env, m, sums))
 }
@@ -271,9 +274,10 @@ func (g *gateways) release(gateway string, publisher presence.UserID, to []uint3
 
 // gateway is the state that all users on this node share for one gateway process.
 type gateway struct {
-	name    string
-	sums    interest.Sums
-	viewers viewers
+	name        string
+	sums        interest.Sums
+	versionSums interest.Sums // see interest.VersionShare
+	viewers     viewers
 }
 
 const viewerShards = 64

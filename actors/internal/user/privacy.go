@@ -2,7 +2,7 @@ package user
 
 import (
 	"rollcall/actors/internal/interest"
-	"rollcall/internal/base/order"
+	"rollcall/actors/internal/numbering"
 
 	"strconv"
 	"time"
@@ -25,17 +25,6 @@ func (r *record) rules() presence.Rules {
 // withheld reports whether nobody may see the user, because the tenant requires opt-in and the user has not agreed.
 // Looking at the committed state is not enough, because that reflects a new policy only after the next commit.
 func (r *record) withheld() bool { return r.Withheld(r.rules()) || r.gone && r.policy().Rules.OptIn }
-
-// hiddenEarly reports whether the user is withheld or gone, and the committed state does not say so yet.
-func (r *record) hiddenEarly() bool {
-	if r.version == 0 {
-		return false
-	}
-	if r.withheld() {
-		return r.state.Availability != presence.PresenceUnknown
-	}
-	return r.gone && r.state.Visible(r.unpublished())
-}
 
 // endedUnseen reports whether e is a source that has ended, and that dates from before the user agreed to be shown.
 func (r *record) endedUnseen(e presence.Element, now time.Time) bool {
@@ -64,13 +53,10 @@ func (w *watchers) masks(v presence.UserID, view presence.View) bool {
 // mask returns the present time as a version of at least v. Later announcements exceed it.
 func (w *watchers) mask(v presence.Version) presence.Version {
 	env := w.record.env
-	v = max(v, order.VersionAt(env.Latest(env.Now()).Truncate(time.Millisecond))-1) // below the changes from now on
-	w.masked = max(w.masked, v)
+	v = numbering.Mask(v, env.Latest(env.Now()))
+	w.offers.Gave(v)
 	return v
 }
-
-// isMask reports whether v is the last version of its millisecond, which mask returns and a commit hardly ever has.
-func isMask(v presence.Version) bool { return (v + 1).Millis() != v.Millis() }
 
 // answeredVersion returns the version with which a publish is answered. Only the user's endpoints learn the version of a
 // hidden earlier change, because other senders may be applications.
@@ -108,9 +94,10 @@ func (w *watchers) setHiding(hiding bool) {
 	w.hiding = hiding
 	for i := range w.gateways {
 		g := &w.gateways[i]
-		for _, one := range g.watchers {
-			if one.own {
-				w.send(g, one.endpoint, w.shownVersion(w.record.id, one.view), w.seen(one.view))
+		for j := range g.watchers {
+			if one := &g.watchers[j]; one.own() {
+				o := w.offerTo(w.record.id)
+				w.send(g, one, &o)
 			}
 		}
 	}

@@ -38,9 +38,7 @@ type record struct {
 	state           presence.State // the last committed state
 	version         presence.Version
 	clock           presence.Clock
-	sentAs          presence.Version // the highest version under which a state was sent; see noteSent
-	outranked       bool             // another state was sent under at least this version, so a watcher may ignore this state
-	gone            bool             // the directory has the user as deactivated or retired, so no source is shown
+	gone            bool // the directory has the user as deactivated or retired, so no source is shown
 	renames         renames
 	// maybeLost is set if the record may be on too few disks. Even a publish that changes nothing must then store the
 	// record again. The flag is set after a commit that was not confirmed. If changes must be stored on several nodes,
@@ -71,7 +69,7 @@ func (r *record) aggregateAfter(now time.Time, last presence.State) (presence.St
 // first reader after loading could see, for example, a call that has already ended.
 func (r *record) catchUp() {
 	if f := r.pending; f != nil && f.byTime {
-		r.setState(f.state, f.version)
+		r.state, r.version = f.state, f.version
 	}
 }
 
@@ -141,12 +139,13 @@ func (u *user) settle(now time.Time) {
 	if r.pending == nil && state.Visible(r.state) && (r.version != 0 || len(r.Elements()) > 0) {
 		u.commit(&pendingCommit{byTime: true})
 	}
-	u.raiseVersion(now)
-	if until := u.announceDeferred(now); !until.IsZero() && (next.IsZero() || until.Before(next)) {
-		next = until
+	if u.watchers.deferred == 0 {
+		u.sendUnannounced(now)
 	}
-	if at := u.inquire(now); !at.IsZero() && (next.IsZero() || at.Before(next)) {
-		next = at
+	for _, at := range [...]time.Time{u.announceDeferred(now), u.sendHeld(now), u.inquire(now)} {
+		if !at.IsZero() && (next.IsZero() || at.Before(next)) {
+			next = at
+		}
 	}
 	if u.sessions.recount(u.watchers.hash); next.IsZero() || next.UnixMilli() >= unending {
 		u.owner.Wheel.Stop(&u.timer)
@@ -208,7 +207,6 @@ type pendingCommit struct {
 	version        presence.Version
 	announced      bool
 	announceAlways bool  // announce the state even if it has not visibly changed
-	raises         bool  // the commit repeats an outranked state
 	erases         bool  // the commit is an erasure, so the state loses its last-seen time
 	silent         bool  // the commit only has statements, or clears what an erasure has removed, so it needs no history entry
 	wholeRecord    bool  // elements contains the entire record
@@ -310,11 +308,7 @@ func (u *user) commit(f *pendingCommit) {
 	onlyChoices := len(f.choices) > 0 && len(f.choices) == len(f.elements)
 	// Clearing elements that never existed must not give an unknown user a first version either.
 	onlyCleared := len(f.elements) > 0 && !slices.ContainsFunc(f.elements, func(e presence.Element) bool { return e.Value != nil })
-	if f.raises && !f.erases && !state.Visible(r.state) {
-		// The present time would put an old state above what another owner has committed meanwhile.
-		f.version = max(r.sentAs, r.version) + 1
-		r.clock.Observe(f.version)
-	} else if f.announced || r.version == 0 && !onlyChoices && !onlyCleared {
+	if f.announced || r.version == 0 && !onlyChoices && !onlyCleared {
 		// The new version must exceed the policy's and a restore's, which may be from the same millisecond.
 		r.clock.Observe(max(r.policy().Version, r.env.Restores.Floor()))
 		// Use the cluster's latest time and not the local one. Viewers may already have the version of a policy that
@@ -342,10 +336,10 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 		u.undo(ctx, f, m.err)
 		return
 	}
-	r.setState(f.state, f.version)
+	r.state, r.version = f.state, f.version
 	if len(f.choices) > 0 {
 		u.watchers.awaited = 0
-		u.watchers.recheckBlocks(!f.announced) // apply blocks before the answer is sent, and before any change in the same commit is announced
+		u.watchers.recheck() // apply blocks before the answer is sent, and before any change in the same commit is announced
 	}
 	u.acknowledge(ctx, f, m.copies)
 	if f.announced {
@@ -382,7 +376,6 @@ func (u *user) undo(ctx actor.Context, f *pendingCommit, err error) {
 	r := &u.record
 	u.owner.Metrics.StoreErrors.Inc()
 	r.maybeLost = r.maybeLost || f.wholeRecord || errors.Is(err, messages.ErrUnconfirmed)
-	r.outranked = r.outranked || f.raises
 	if f.announceAlways || r.queued != nil && r.queued.announceAlways {
 		u.watchers.owe(max(f.version, 1) - 1)
 	}

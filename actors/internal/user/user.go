@@ -23,7 +23,6 @@ import (
 	"rollcall/internal/base/online"
 	"rollcall/messages"
 	"rollcall/persistence"
-	"rollcall/presence"
 	"rollcall/wheel"
 )
 
@@ -206,39 +205,6 @@ func (u *user) handleList(ctx actor.Context) {
 	u.tryHandoff()
 }
 
-// onRegister adds a watcher and brings it up to date. If the watcher has a newer version than this
-// owner, the clock is advanced past it, so that no client sees a version go back. If that version is recent, the owner
-// first waits for its commit, so that the state does not go back either.
-func (u *user) onRegister(m *messages.Register) {
-	w := &u.watchers
-	g, view, version := w.register(m)
-	if g == nil {
-		return
-	}
-	have, now := presence.Version(m.Have), u.owner.Now()
-	if have > version && u.record.clock.Accept(have, now) != nil {
-		u.owner.Metrics.ClockAhead.Inc()
-	}
-	masks := w.masks(viewerID(m.Viewer), view)
-	switch {
-	case view == presence.Full && have > version && u.record.expects(have, now):
-		w.awaited = max(w.awaited, have)
-		have-- // the awaited version itself is high enough
-		fallthrough
-	case view == presence.Full && (have > version && !masks || u.awaitDevices(now) && !u.record.withheld()):
-		w.owe(have)
-		w.setOwed(g, true)
-		u.settle(now)
-		return
-	case masks:
-		version = w.mask(max(version, have+1))
-	case have > version:
-		version = u.record.clock.Next(now)
-		w.announced = max(w.announced, version)
-	}
-	w.send(g, m.Endpoint, version, w.seen(view))
-}
-
 // awaitDevices reports whether an announcement should be delayed because the user may be online without this owner
 // knowing it yet. A new owner waits for a grace period, so that watchers do not see a false Offline.
 func (u *user) awaitDevices(now time.Time) bool {
@@ -316,6 +282,8 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 		if u.watchers.deferred != 0 && u.record.version > u.watchers.deferred && !u.awaitDevices(now) {
 			u.watchers.announce(cause{}) // the next commit may fail too
 		}
+		u.sendUnannounced(now)
+		u.sendHeld(now)
 		u.retry(now)
 	} else {
 		u.settle(now)
@@ -333,7 +301,7 @@ func (u *user) become(l persistence.Loaded, now time.Time) {
 	r := &u.record
 	before := r.version
 	r.Record = l.Record
-	r.setState(l.State, l.Version)
+	r.state, r.version = l.State, l.Version
 	if r.version == 0 { // nothing was ever stored
 		r.state = r.unpublished()
 	}
@@ -418,7 +386,7 @@ func awaitsRefresh(msg any) bool {
 
 // onIdle stops the actor if it has no watchers, no work in progress and no time-driven change ahead.
 func (u *user) onIdle() {
-	u.raiseVersion(u.owner.Now())
+	u.storeOffer()
 	_, next := u.record.aggregate(u.owner.Now())
 	if len(u.watchers.gateways)+u.sessions.count() > 0 || !next.IsZero() || u.record.pending != nil || u.lists != nil || u.handoff != nil || u.record.renames != (renames{}) {
 		return
@@ -438,7 +406,7 @@ func (u *user) tryHandoff() {
 		return
 	}
 	a := &messages.Adopt{
-		Version: uint64(u.record.version), State: messages.FromState(u.record.state), Told: uint64(u.watchers.announced),
+		Version: uint64(u.record.version), State: messages.FromState(u.record.state),
 		Registrations: u.watchers.registrations(), Reported: u.record.assumedSessions(),
 	}
 	now := u.owner.Now()

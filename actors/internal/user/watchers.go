@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"rollcall/actors/internal/interest"
+	"rollcall/actors/internal/numbering"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"
-	"rollcall/shard"
 	"rollcall/wheel"
 )
 
@@ -24,9 +24,10 @@ type watchers struct {
 	hash      uint64           // the hash of the user's ID
 	local     interest.Handle
 
-	gateways  []gatewayWatchers
-	announced presence.Version // the newest version that was sent to watchers without being stored
-	masked    presence.Version // the newest version that a watcher may have from mask
+	gateways    []gatewayWatchers
+	offers      numbering.Offers
+	unannounced bool // the public state has changed since it was last sent to all watchers
+	holding     bool // a watcher waits for its first state; see holdsFirst
 	// deferred is 0 unless watchers are owed an announcement. It must have a higher version than this one, and waits for
 	// the end of this owner's grace period. Only sending it ends the debt, because a commit may fail.
 	deferred presence.Version
@@ -45,19 +46,37 @@ type watchers struct {
 // gatewayWatchers holds one gateway's watchers of the user, sorted by endpoint number. They are not stored: if they are
 // lost, the gateway registers them again.
 type gatewayWatchers struct {
-	gateway   *gateway
-	watchers  []watcher
-	endpoints uint64           // the sum of the watchers' hashed endpoint numbers, for the checksum
-	sent      presence.Version // the newest version sent to the gateway
-	owed      bool             // a watcher has another version than it should have, so the checksums must differ
+	gateway  *gateway
+	watchers []watcher
+	sent     presence.Version // the newest version sent to the gateway
+	versions interest.VersionShare
 }
 
 // watcher is one registered endpoint. A user may have thousands, so the viewer's ID is kept once per gateway, in
 // viewers.
 type watcher struct {
 	endpoint uint32
-	view     presence.View
-	own      bool // the endpoint is the user's own
+	bits     uint32 // from the lowest: the content that the endpoint has, ownBit, and the view
+}
+
+const (
+	ownBit    = 1 << numbering.ContentBits // the endpoint is the user's own
+	viewShift = numbering.ContentBits + 1
+)
+
+func (w *watcher) content() numbering.Content { return numbering.Content(w.bits % ownBit) }
+
+func (w *watcher) own() bool { return w.bits&ownBit != 0 }
+
+func (w *watcher) view() presence.View { return presence.View(w.bits >> viewShift) }
+
+func (w *watcher) setView(v presence.View) { w.bits = w.bits%(1<<viewShift) | uint32(v)<<viewShift }
+
+// setContent returns the amount by which the change alters the gateway's checksum.
+func (w *watcher) setContent(user uint64, c numbering.Content) uint64 {
+	was := w.content()
+	w.bits = w.bits&^(ownBit-1) | uint32(c)%ownBit
+	return interest.Share(user, w.endpoint, w.content()) - interest.Share(user, w.endpoint, was)
 }
 
 func (w *watchers) of(name string) *gatewayWatchers {
@@ -109,61 +128,35 @@ func (w *watchers) count() (n int) {
 	return n
 }
 
-// register adds a watcher and decides what it may see. If the watcher has no state yet, register sends it one. If the
-// watcher has a different version than it should have, the caller must bring it up to date: register then returns the
-// watcher's gateway, its view and the right version. In all other cases g is nil.
-func (w *watchers) register(m *messages.Register) (g *gatewayWatchers, view presence.View, version presence.Version) {
+// register adds a watcher, or updates it, with the content that it has. It returns nil if the watcher is refused.
+func (w *watchers) register(m *messages.Register, o *offer) (*gatewayWatchers, *watcher) {
 	r := w.record
 	if !r.env.IsMember(m.Gateway) {
 		r.env.Metrics.Dropped.Inc()
-		return nil, 0, 0
+		return nil, nil
 	}
-	viewer := viewerID(m.Viewer)
-	g = w.of(m.Gateway)
+	g := w.of(m.Gateway)
 	i, known := g.find(m.Endpoint)
 	if !known {
 		if m.Endpoint != interest.Observer && w.count() >= r.policy().Quotas.Watchers {
 			r.env.Metrics.PublisherFull.Inc()
-			w.processes.deliver(m.Gateway, &update{Change: interest.Change{Publisher: r.id, Version: 1}}, []uint32{m.Endpoint})
+			w.processes.deliver(m.Gateway, &update{Change: interest.Change{Publisher: r.id, Version: numbering.Lowest}}, []uint32{m.Endpoint})
 			w.gateways = slices.DeleteFunc(w.gateways, func(g gatewayWatchers) bool { return len(g.watchers) == 0 })
-			return nil, 0, 0
+			return nil, nil
 		}
 		g.insert(i)
-		g.gateway.viewers.add(m.Endpoint, viewer)
-		w.alter(g, g.endpoints+shard.SplitMix(uint64(m.Endpoint)), g.sent)
-	}
-	view = w.decide(viewer)
-	changed := known && view != g.watchers[i].view
-	g.watchers[i] = watcher{endpoint: m.Endpoint, view: view, own: viewer == r.id}
-	have, version := presence.Version(m.Have), w.shownVersion(viewer, view)
-	w.alter(g, g.endpoints, max(g.sent, have, presence.Version(m.Newest)))
-	if changed && have <= version { // the registration has overtaken the news of a policy, so recheck will send nothing
-		version = w.newViewVersion(version, g.sent)
-	}
-	masks := w.masks(viewer, view)
-	if masks {
-		w.masked = max(w.masked, g.sent)
-	}
-	if have == version && m.Endpoint == interest.Observer && !w.blocksUnknown {
-		// Answer an observer even if it is up to date, because it waits for answers before it sends more registrations.
-		have = 0
-	}
-	if have == version && viewer == r.id && r.policy().Rules.Mutual {
-		// Answer the user's own endpoint even if it is up to date, because w.hiding may have changed without a new
-		// version.
-		have = 0
-	}
-	if have == version || w.blocksUnknown && have != 0 && viewer != r.id {
-		return nil, 0, 0
-	}
-	if have == 0 {
-		if masks {
-			version = w.mask(version)
+		if g.watchers[i].endpoint = m.Endpoint; o.viewer == r.id {
+			g.watchers[i].bits = ownBit
 		}
-		w.send(g, m.Endpoint, version, w.seen(view))
-		return nil, 0, 0
+		g.gateway.viewers.add(m.Endpoint, o.viewer)
+		g.gateway.sums.Add(w.hash, interest.Share(w.hash, m.Endpoint, 0))
+		g.versions.Register(m.Endpoint, true)
 	}
-	return g, view, version
+	one := &g.watchers[i]
+	one.setView(o.view)
+	w.setContent(g, one, numbering.Content(m.Content))
+	w.noteSent(g, presence.Version(max(m.Have, m.Newest)))
+	return g, one
 }
 
 func (w *watchers) onUnregister(m *messages.Unregister) {
@@ -173,9 +166,8 @@ func (w *watchers) onUnregister(m *messages.Unregister) {
 			continue
 		}
 		if at, ok := g.find(m.Endpoint); ok {
+			w.discount(g, g.watchers[at])
 			g.watchers = slices.Delete(g.watchers, at, at+1)
-			g.gateway.viewers.remove(m.Endpoint)
-			w.alter(g, g.endpoints-shard.SplitMix(uint64(m.Endpoint)), g.sent)
 		}
 		if len(g.watchers) == 0 {
 			w.gateways = slices.Delete(w.gateways, i, i+1)
@@ -184,32 +176,23 @@ func (w *watchers) onUnregister(m *messages.Unregister) {
 	}
 }
 
-// alter sets g.endpoints and g.sent, and updates the gateway's checksum to match.
-func (w *watchers) alter(g *gatewayWatchers, endpoints uint64, sent presence.Version) {
-	if endpoints == g.endpoints && sent == g.sent {
-		return
-	}
-	from := w.share(g)
-	g.endpoints, g.sent = endpoints, sent
-	g.gateway.sums.Change(uint16(w.hash%shard.Count), from, w.share(g))
+// setContent records the content that a watcher has.
+func (w *watchers) setContent(g *gatewayWatchers, one *watcher, c numbering.Content) {
+	g.gateway.sums.Add(w.hash, one.setContent(w.hash, c))
 }
 
-// setOwed is like alter for g.owed.
-func (w *watchers) setOwed(g *gatewayWatchers, owed bool) {
-	if g.owed == owed {
-		return
-	}
-	from := w.share(g)
-	g.owed = owed
-	g.gateway.sums.Change(uint16(w.hash%shard.Count), from, w.share(g))
+// noteSent records that a gateway has version v.
+func (w *watchers) noteSent(g *gatewayWatchers, v presence.Version) {
+	g.sent = max(g.sent, v)
+	g.versions.Count(&g.gateway.versionSums, w.hash, g.sent)
 }
 
-// share returns this user's part of a gateway's checksum.
-func (w *watchers) share(g *gatewayWatchers) uint64 {
-	if g.owed {
-		return interest.Share(w.hash, g.endpoints, ^g.sent)
-	}
-	return interest.Share(w.hash, g.endpoints, g.sent)
+// discount takes a registration out of its gateway's sums and viewers.
+func (w *watchers) discount(g *gatewayWatchers, one watcher) {
+	g.gateway.viewers.remove(one.endpoint)
+	g.gateway.sums.Add(w.hash, -interest.Share(w.hash, one.endpoint, one.content()))
+	g.versions.Register(one.endpoint, false)
+	g.versions.Count(&g.gateway.versionSums, w.hash, g.sent)
 }
 
 // owe records that the watchers must get an announcement with a higher version than have.
@@ -221,9 +204,8 @@ func (w *watchers) owe(have presence.Version) {
 
 // forget takes a gateway's registrations with this user out of the gateway's sums and viewers.
 func (w *watchers) forget(g *gatewayWatchers) {
-	w.alter(g, 0, 0)
-	for i := range g.watchers {
-		g.gateway.viewers.remove(g.watchers[i].endpoint)
+	for _, one := range g.watchers {
+		w.discount(g, one)
 	}
 }
 
@@ -268,21 +250,20 @@ const maxHandedWatchers = 2000
 // themselves.
 func (w *watchers) registrations() []*messages.Register {
 	count := w.count()
-	if count > maxHandedWatchers || w.blocksUnknown || w.deferred != 0 || w.pace != nil && w.pace.waiting {
+	if count > maxHandedWatchers || w.blocksUnknown || w.deferred != 0 || w.holding || w.pace != nil && w.pace.waiting {
 		return nil
 	}
 	list := make([]*messages.Register, 0, count)
 	for i := range w.gateways {
 		g := &w.gateways[i]
 		for _, one := range g.watchers {
-			viewer := g.gateway.viewers.at(one.endpoint)
-			have := min(w.shownVersion(viewer, one.view), g.sent)
-			if w.decide(viewer) != one.view {
-				return nil // have may be the version of a new policy, which this watcher has not been sent
+			o := w.offerTo(g.gateway.viewers.at(one.endpoint))
+			if o.content != one.content() {
+				return nil // the watcher has not been sent the effect of a new policy
 			}
 			list = append(list, &messages.Register{
-				Viewer: messages.FromUser(viewer), Gateway: g.gateway.name, Endpoint: one.endpoint,
-				Have: uint64(have), Newest: uint64(g.sent),
+				Viewer: messages.FromUser(o.viewer), Gateway: g.gateway.name, Endpoint: one.endpoint,
+				Have: uint64(min(o.version, g.sent)), Newest: uint64(g.sent), Content: uint32(o.content),
 			})
 		}
 	}
@@ -297,7 +278,7 @@ func (w *watchers) list(gateway string) *messages.Watchers {
 		if g := &w.gateways[i]; g.gateway.name == gateway {
 			a.Endpoints = g.numbers()
 			for _, one := range g.watchers {
-				a.Views = append(a.Views, byte(one.view))
+				a.Views = append(a.Views, byte(one.view()))
 			}
 		}
 	}
@@ -341,63 +322,6 @@ func (w *watchers) seen(v presence.View) presence.State {
 	return w.record.state.Public().Seen(v)
 }
 
-// shownVersion returns the version of the state that a viewer sees. A block, policy or restore can change that state,
-// so their versions count too. All these versions are stored, so a client never sees one go back, whichever owner
-// answers. If the view is Unknown, blocks are ignored, because that viewer must not learn when they were made.
-func (w *watchers) shownVersion(v presence.UserID, view presence.View) presence.Version {
-	p := w.record.env.Policies
-	version := max(1, p.Of(v.Tenant).Version, p.Of(w.record.id.Tenant).Version, w.record.env.Restores.Floor())
-	if view != presence.Unknown {
-		version = max(version, w.record.block(v).Stamp.Version)
-	}
-	if v == interest.ObserverID && view != presence.Unknown {
-		version = max(version, w.blockList().version)
-	}
-	if view == presence.Full {
-		return max(version, w.record.version)
-	}
-	return max(version, w.announced)
-}
-
-// recheck decides each watcher's view again, and sends a state to the watchers whose view has changed.
-func (w *watchers) recheck() { w.recheckBlocks(false) }
-
-// recheckBlocks is like recheck. If the state is unchanged, it sends nothing to a watcher who would see no difference,
-// because the message alone would reveal a block.
-func (w *watchers) recheckBlocks(unchanged bool) {
-	unchanged = unchanged && !w.record.hiddenEarly() && !w.record.outranked && w.deferred == 0 && (w.pace == nil || !w.pace.waiting)
-	w.blocks = nil
-	if w.blocksUnknown {
-		return // no decision is possible until all blocks are known
-	}
-	for i := range w.gateways {
-		g := &w.gateways[i]
-		sent := g.sent
-		for j := range g.watchers {
-			one := &g.watchers[j]
-			viewer := g.gateway.viewers.at(one.endpoint)
-			view := w.decide(viewer)
-			unnoticed := view == one.view || unchanged && w.seen(view) == w.seen(one.view)
-			if one.view = view; unnoticed {
-				continue
-			}
-			w.send(g, one.endpoint, w.newViewVersion(w.shownVersion(viewer, view), sent), w.seen(view))
-		}
-		w.reportBlocks(g)
-	}
-}
-
-// newViewVersion returns the version for a watcher whose view has changed, and whose gateway has versions up to sent.
-// That is shown, unless the watcher might ignore a version this old.
-func (w *watchers) newViewVersion(shown, sent presence.Version) presence.Version {
-	if shown > max(sent, w.announced) {
-		return shown
-	}
-	w.record.clock.Observe(sent)
-	w.announced = w.record.clock.Next(w.record.env.Now())
-	return w.announced
-}
-
 func (w *watchers) read(m *messages.Read) *messages.Presence {
 	a := &messages.Presence{User: messages.FromUser(w.record.id), Version: uint64(w.record.version)}
 	view := w.decide(viewerID(m.Viewer))
@@ -412,7 +336,7 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 	case view == presence.Unknown || r.withheld() || view == presence.Hidden && !r.hidesLastSeen():
 		a.Version = 0 // a version would reveal when a hidden user last changed
 	case r.version != 0 && w.masks(viewerID(m.Viewer), view):
-		a.Version = uint64(w.mask(max(r.version, w.masked)))
+		a.Version = uint64(w.mask(w.public().version))
 	}
 	if m.Times && view == presence.Full && !w.record.withheld() && !w.record.gone {
 		w.record.addTimes(a, viewerID(m.Viewer), w.record.env.Now())
@@ -422,24 +346,19 @@ func (w *watchers) read(m *messages.Read) *messages.Presence {
 	return a
 }
 
-// send delivers a state to a single endpoint.
-func (w *watchers) send(g *gatewayWatchers, endpoint uint32, v presence.Version, s presence.State) {
-	w.alter(g, g.endpoints, max(g.sent, v))
-	if r := w.record; v > r.sentAs || r.hiddenEarly() {
-		if i, found := g.find(endpoint); found && g.watchers[i].view == presence.Full {
-			r.noteSent(v)
-		}
-	}
-	if w.hiding {
-		i, found := g.find(endpoint)
-		s.Hiding = found && g.watchers[i].own
-	}
-	if g.gateway.name != w.record.env.Node.Name || endpoint == interest.Observer {
-		c := interest.Change{Publisher: w.record.id, Version: v, State: s, Blocked: w.blockedFor(endpoint)}
-		w.processes.deliver(g.gateway.name, &update{Change: c}, []uint32{endpoint})
+// send delivers an offer to a single endpoint.
+func (w *watchers) send(g *gatewayWatchers, one *watcher, o *offer) {
+	w.noteSent(g, o.version)
+	w.setContent(g, one, o.content)
+	w.gave(one, o)
+	s := o.state
+	s.Hiding = w.hiding && one.own()
+	if g.gateway.name != w.record.env.Node.Name || one.endpoint == interest.Observer {
+		c := interest.Change{Publisher: w.record.id, Version: o.version, State: s, Blocked: w.blockedFor(one.endpoint)}
+		w.processes.deliver(g.gateway.name, &update{Change: c}, []uint32{one.endpoint})
 		return
 	}
-	w.local = w.processes.local.Snapshot(endpoint, w.record.id, w.local, v, s)
+	w.local = w.processes.local.Snapshot(one.endpoint, w.record.id, w.local, o.version, s)
 }
 
 // fanOut sends the committed state to all watchers who may see it, with one message per gateway. held is the time by
@@ -448,14 +367,10 @@ func (w *watchers) fanOut(c cause, held time.Duration) {
 	if w.record.version > w.deferred {
 		w.deferred = 0
 	}
-	version := w.record.version
-	if w.masked >= max(version, 1) {
-		w.masked++
-		version = w.masked
-	}
-	w.record.noteSent(w.record.version)
+	o := w.public()
+	w.unannounced = false
 	up := &update{Change: interest.Change{
-		Publisher: w.record.id, Version: version, State: w.seen(presence.Full), Received: c.received, Trace: c.trace,
+		Publisher: w.record.id, Version: o.version, State: o.state, Received: c.received, Trace: c.trace,
 	}}
 	if c.received > 0 {
 		up.Due = c.received + int64(held)
@@ -468,17 +383,22 @@ func (w *watchers) fanOut(c cause, held time.Duration) {
 	}
 	for i := range w.gateways {
 		g := &w.gateways[i]
-		w.setOwed(g, g.owed && w.deferred != 0)
 		to := make([]uint32, 0, len(g.watchers))
+		var sum uint64
 		for j := range g.watchers {
-			if one := &g.watchers[j]; w.hiding && one.own {
-				w.send(g, one.endpoint, up.Version, up.State)
-			} else if one.view == presence.Full {
-				to = append(to, one.endpoint)
+			switch one := &g.watchers[j]; {
+			case one.view() != presence.Full:
+			case w.hiding && one.own():
+				w.send(g, one, &o)
+			case one.endpoint == interest.Observer:
+				to, sum = append(to, one.endpoint), sum+one.setContent(w.hash, numbering.ContentOf(&o.state, w.blockList().hashes))
+			default:
+				to, sum = append(to, one.endpoint), sum+one.setContent(w.hash, o.content)
 			}
 		}
 		if len(to) > 0 {
-			w.alter(g, g.endpoints, max(g.sent, version))
+			g.gateway.sums.Add(w.hash, sum)
+			w.noteSent(g, o.version)
 			up.Blocked = w.blockedFor(to[len(to)-1])
 			w.processes.deliver(g.gateway.name, up, to)
 		}

@@ -1,6 +1,7 @@
 package user_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -25,7 +26,7 @@ var watchSeeds = flag.Uint64("watch.seeds", 100, "the number of random stories a
 // name a setting toggle it.
 var watchSteps = strings.Fields(`publish publish publish slow slow fast refuse unconfirmed mend wait wait pause
 	policy privacy privacy unseen optin agree lastseen theirpolicy distrust deactivate
-	block:bob block:dave watch:bob watch:bob watch:dave watch:dave session:bob session:dave`)
+	block:bob block:dave watch:bob watch:bob watch:dave watch:dave session:bob session:dave away:bob away:dave`)
 
 // unreliableStore delays and fails the commits of Alice.
 type unreliableStore struct {
@@ -35,7 +36,6 @@ type unreliableStore struct {
 	err    error
 	stores bool // a commit is stored although it fails
 	calls  int
-	stored []presence.Element // the elements that were stored during the current step
 }
 
 func (s *unreliableStore) locked(f func()) {
@@ -58,7 +58,6 @@ func (s *unreliableStore) Commit(c persistence.Commit, announced bool, done func
 			done(0, err)
 			return
 		}
-		s.locked(func() { s.stored = append(s.stored, c.Elements...) })
 		s.Store.Commit(c, announced, func(copies int, _ error) { done(copies, err) })
 	})
 }
@@ -70,14 +69,6 @@ type watchStory struct {
 	on      map[string]bool
 	devices map[string]*Device
 	notes   int
-	blocks  map[string]storedBlock      // by viewer
-	left    map[string]presence.Version // the version that each viewer had when its last watch ended
-}
-
-// storedBlock is the newest stored block of a viewer, or its removal.
-type storedBlock struct {
-	presence.Element
-	outrankedBy presence.Version // a higher version with which the viewer's watch ended before this was stored
 }
 
 func (s *watchStory) publish(p actors.Publish) {
@@ -89,24 +80,6 @@ func choice(k presence.Key, on bool) actors.Publish {
 		return Put(k, presence.Block{}, time.Time{})
 	}
 	return cleared(k)
-}
-
-// noteBlocks updates s.blocks at the end of a step.
-func (s *watchStory) noteBlocks() {
-	var stored []presence.Element
-	s.store.locked(func() { stored, s.store.stored = s.store.stored, nil })
-	for _, e := range stored {
-		for who, d := range s.devices {
-			if e.Key != presence.BlockKey(d.Key.User) || e.Stamp == s.blocks[who].Stamp {
-				continue
-			}
-			b := storedBlock{Element: e}
-			if v := s.left[who]; v > e.Stamp.Version {
-				b.outrankedBy = v
-			}
-			s.blocks[who] = b
-		}
-	}
 }
 
 func (s *watchStory) setPolicy(p presence.Policy) {
@@ -166,9 +139,12 @@ func (s *watchStory) do(step string) {
 		if on {
 			d.Add(Alice)
 		} else {
-			_, s.left[who] = d.Get(Alice)
 			d.Watch(actors.WatchChange{Remove: []presence.UserID{Alice}})
 		}
+	case "away": // for so long that the endpoint ends
+		d.Link.Closed()
+		Wait(actors.EndpointGrace + time.Second)
+		d.Again()
 	case "session":
 		if d.Attach("", 0); s.on["watch:"+who] {
 			d.Add(Alice)
@@ -177,7 +153,6 @@ func (s *watchStory) do(step string) {
 		s.t.Fatalf("unknown step %q", step)
 	}
 	Wait(3 * time.Millisecond)
-	s.noteBlocks()
 }
 
 // finish mends the store, lets everybody watch, and returns what is wrong then, if anything.
@@ -190,7 +165,11 @@ func (s *watchStory) finish() (fault string) {
 			s.do(step)
 		}
 	}
-	Wait(10 * time.Second)
+	Wait(9 * time.Second)
+	if fault = s.compare(); fault != "" {
+		return fault
+	}
+	differences := s.Interest().Differences
 	s.store.locked(func() { s.store.calls = 0 })
 	Wait(80 * time.Second) // includes a comparison of the digests
 	s.store.locked(func() {
@@ -198,35 +177,29 @@ func (s *watchStory) finish() (fault string) {
 			fault = "the commits do not end"
 		}
 	})
+	if s.Interest().Differences != differences {
+		fault = "the checksums differ"
+	}
+	return cmp.Or(s.compare(), fault)
+}
+
+// compare describes a watcher whose state differs from a read, if there is one.
+func (s *watchStory) compare() string {
 	for _, who := range []string{"bob", "dave"} {
 		d := s.devices[who]
-		got, version := d.Get(Alice)
+		got, _ := d.Get(Alice)
 		want := s.MustRead(d.Key.User, Alice).State
-		// docs/guarantees.md lets a viewer keep a state that outranks a block or its removal, but only until the next
-		// change that the viewer may see. Neither of them makes Alice unknown, so that answer has another cause.
-		b := s.blocks[who]
-		if version != 0 && version == b.outrankedBy && got.Visible(want) && want.Availability != presence.PresenceUnknown {
-			if b.Value != nil {
-				s.publish(cleared(b.Key))
-			} else {
-				s.do("publish")
-			}
-			Wait(10 * time.Second)
-			got, _ = d.Get(Alice)
-			want = s.MustRead(d.Key.User, Alice).State
-		}
 		if got.Visible(want) {
 			return fmt.Sprintf("%s has %v %q, and reads %v %q", who, got.Availability, got.Note.Content, want.Availability, want.Note.Content)
 		}
 	}
-	return fault
+	return ""
 }
 
 func playWatchStory(t *testing.T, steps []string) (fault string) {
 	Ticking(t, 100*time.Millisecond, func(t *testing.T, w *World, m *MemoryStore) {
 		s := &watchStory{
 			World: w, t: t, store: &unreliableStore{Store: m}, on: map[string]bool{},
-			blocks: map[string]storedBlock{}, left: map[string]presence.Version{},
 		}
 		w.Backing.Store = s.store
 		w.MustPublish(Alice, w.Away())

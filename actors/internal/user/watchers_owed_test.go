@@ -64,9 +64,8 @@ func TestOwedAnnouncementOutlastsFailedCommits(t *testing.T) {
 	})
 }
 
-// The only node that is left lacks a change that its watcher has, and cannot commit a newer one. Both sides know the same
-// newest version, but the watcher does not have the state that reads show.
-func TestChecksumsDifferWhileAnAnnouncementIsOwed(t *testing.T) {
+// The only node that is left lacks a change that its watcher has, and cannot commit a newer one.
+func TestWatcherEqualsAReadWhileNothingCanBeCommitted(t *testing.T) {
 	InNetwork(t, func(t *testing.T, n *Network) {
 		n.Min = 2
 		nodes := n.Start(3)
@@ -82,8 +81,6 @@ func TestChecksumsDifferWhileAnAnnouncementIsOwed(t *testing.T) {
 		n.KillNode("n3")
 		n.Members("n2")
 		Wait(5 * interest.RecheckAfter)
-		if nodes[1].Interest().Differences == 0 {
-			t.Error("the checksums agree")
-		}
+		wantsRead(t, nodes[1].World, d, u)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	. "rollcall/actors/internal/actortest"
+	"rollcall/actors/internal/user"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -120,7 +121,7 @@ func TestLateAnswerShowsNoFalseOffline(t *testing.T) {
 		watcher.Add(Alice)
 		watcher.Wants(Alice, presence.PresenceUnknown, presence.ActPresenceUnknown)
 		s.answered.Store(true)
-		Wait(3 * time.Second)
+		Wait(user.OwnerGraceTime - 100*time.Millisecond)
 		w.MustPublish(Alice, w.Busy())
 		Wait(time.Second)
 		watcher.Wants(Alice, presence.Busy, presence.ActInACall)

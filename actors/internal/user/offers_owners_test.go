@@ -54,7 +54,7 @@ func resumeOwner(t *testing.T, policy bool) {
 	for _, hang := range []time.Duration{700 * time.Millisecond, 3 * time.Second} {
 		t.Run(fmt.Sprint(hang), func(t *testing.T) {
 			InNetwork(t, func(t *testing.T, n *Network) {
-				nodes := n.Measuring()
+				nodes := n.Start(3)
 				u, hung := n.UserOn("n3", "u"), nodes[2]
 				nodes[0].MustPublish(u, nodes[0].Away())
 				if !policy {
@@ -119,7 +119,7 @@ func resumeOwner(t *testing.T, policy bool) {
 // n2 stands in for n3, which still serves its own clients. Messages reach n3 after 300 ms.
 func TestLaggingOwnerRaisesNoOldState(t *testing.T) {
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.Measuring()
+		nodes := n.Start(3)
 		u := n.OwnedBy([]string{"n1", "n2", "n3"}, []string{"n1", "n2"})
 		nodes[0].MustPublish(u, nodes[0].Away())
 		hideLastSeen(nodes[0].World, u)

@@ -119,18 +119,23 @@ func TestPolicyDuringAnotherOwnersCommitDoesNotHideTheChange(t *testing.T) {
 	})
 }
 
-func TestVersionIsRaisedOnceAndOnlyForAWatcherWhoSeesTheChange(t *testing.T) {
-	for viewer, want := range map[presence.UserID]int{Bob: 2, Dave: 1} {
+func TestPolicyDuringACommitCostsNoSecondCommit(t *testing.T) {
+	for _, viewer := range []presence.UserID{Bob, Dave} {
 		Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
 			w.MustPublish(Alice, w.Away())
 			Wait(15 * time.Second)
 			before := m.Announced()
 			beginSlowPublish(w, m)
 			hideHome(t, w)
-			w.Connect(viewer, "desk").Add(Alice)
+			d := w.Connect(viewer, "desk")
+			d.Add(Alice)
 			Wait(10 * time.Second)
-			if got := m.Announced() - before; got != want {
-				t.Errorf("with %s watching, %d changes entered the feed, want %d", viewer.MRI, got, want)
+			wantsRead(t, w, d, Alice)
+			if _, v := d.Get(Alice); viewer == Bob && v != w.MustRead(Bob, Alice).Version {
+				t.Errorf("the change came with version %v, which is not that of a read", v)
+			}
+			if got := m.Announced() - before; got != 1 {
+				t.Errorf("with %s watching, %d changes entered the feed, want 1", viewer.MRI, got)
 			}
 		})
 	}
@@ -198,7 +203,7 @@ func TestCommitInProgressIsNotShownAfterOptInBegins(t *testing.T) {
 	}
 }
 
-// outrankDuringGrace returns a watcher that has Alice's old note under a higher version than the commit of her new one.
+// outrankDuringGrace returns a watcher that has got Alice's old note after a policy, during the commit of her new one.
 func outrankDuringGrace(t *testing.T, w *World, m *MemoryStore) *Device {
 	var gained shard.Set
 	gained.Add(Alice.Shard())
@@ -214,16 +219,14 @@ func outrankDuringGrace(t *testing.T, w *World, m *MemoryStore) *Device {
 	return d
 }
 
-// A new owner may not know the user's devices yet, so it must not force its state on the watchers.
-func TestVersionIsRaisedAfterTheOwnersGracePeriod(t *testing.T) {
+func TestPolicyDelaysNoChangeInTheOwnersGracePeriod(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
 		d := outrankDuringGrace(t, w, m)
 		for _, want := range []string{"old", "new"} {
-			Wait(1200 * time.Millisecond) // the commit takes 1 s, and the grace period 2 s
+			Wait(600 * time.Millisecond) // the commit takes 1 s, and the grace period 2 s
 			if got, _ := d.Get(Alice); got.Note.Content != want {
 				t.Errorf("the watcher has the note %q, want %q", got.Note.Content, want)
 			}
-			Wait(15 * time.Second)
 		}
 	})
 }
@@ -252,7 +255,7 @@ func TestVersionIsNotRaisedForAWatcherInTheFarFuture(t *testing.T) {
 	})
 }
 
-// Every new watcher gets a policy's version above the commit in progress, but only the first has missed the change.
+// Two watches begin after two policies, the first of them during a commit.
 func TestVersionIsNotRaisedAgainForLaterWatchers(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
 		w.MustPublish(Alice, w.Away())
@@ -269,9 +272,11 @@ func TestVersionIsNotRaisedAgainForLaterWatchers(t *testing.T) {
 		testkit.Must(t, err)
 		later.Add(Alice)
 		Wait(10 * time.Second)
-		if got := m.Announced() - before; got != 2 {
-			t.Errorf("%d changes entered the feed, want the publish and one repetition", got)
+		if got := m.Announced() - before; got != 1 {
+			t.Errorf("%d changes entered the feed, want only the publish", got)
 		}
+		wantsRead(t, w, first, Alice)
+		wantsRead(t, w, later, Alice)
 	})
 }
 
