@@ -53,6 +53,7 @@ type nodeState struct {
 	side   int
 	serves bool // it runs, and clients reach it
 	stores bool
+	alone  bool // it runs, and reaches nobody
 }
 
 type connection struct {

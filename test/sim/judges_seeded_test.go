@@ -49,6 +49,7 @@ func (s *story) audited(complaint string) *story {
 
 func TestJudges(t *testing.T) {
 	cutOff := func(node int) func(*moment) { return func(m *moment) { m.nodes[node].side = 1 } }
+	alone := func(node int) func(*moment) { return func(m *moment) { m.nodes[node].alone = true } }
 	deviceAway, watcherAway := func(m *moment) { m.devices[0].up = false }, func(m *moment) { m.watchers[0].up = false }
 	falseOffline, inTime := score{Failed: 1, FalseOfflines: 1}, score{Departures: 1}
 	for name, c := range map[string]struct {
@@ -63,6 +64,8 @@ func TestJudges(t *testing.T) {
 		"Offline across a partition":       {newStory().during(10, 40, cutOff(0)).offline(30), score{}},
 		"Offline beside a partition":       {newStory().during(10, 40, cutOff(2)).offline(30), falseOffline},
 		"Offline long after a partition":   {newStory().during(10, 40, cutOff(0)).offline(56), falseOffline},
+		"Offline at a node that was alone": {newStory().during(10, 29, alone(1)).offline(30), score{}},
+		"Offline as its gateway hangs":     {newStory().during(10, 29, alone(0)).offline(30), falseOffline},
 		"a grace that is cut short":        {newStory().leaves(10, closes).offline(20), falseOffline.plus(inTime)},
 		"a close":                          {newStory().leaves(10, closes).offline(25), inTime},
 		"silence":                          {newStory().leaves(10, fallsSilent).offline(40), inTime},

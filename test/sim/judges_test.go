@@ -110,10 +110,13 @@ func (h *history) gone(person int, t time.Duration) bool {
 }
 
 // partitioned reports whether a partition lay between a device and the node that a watcher has at t, then or within the
-// time of recovery before.
+// time of recovery before. An unplugged node is cut off from the devices at others, but its own can move in time.
 func (h *history) partitioned(person, watcher int, t time.Duration) bool {
 	node := h.at(t + tick).watchers[watcher].node
-	return t-h.last(t, func(m *moment) bool { return m.apart(m.devices[person].node, node) }) <= recovery
+	return t-h.last(t, func(m *moment) bool {
+		gateway := m.devices[person].node
+		return m.apart(gateway, node) || m.nodes[node].alone && gateway != node
+	}) <= recovery
 }
 
 // departure judges how long the slowest view showed a device after it was due, counting only the time in which its

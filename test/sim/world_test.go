@@ -108,7 +108,8 @@ func (w *world) record() {
 		w.locked(func() {
 			var m moment
 			for i, n := range w.nodes {
-				m.nodes[i] = nodeState{side: n.side, serves: n.running && w.net.Reaches(n.ip, n.ip), stores: n.stores()}
+				plugged := w.net.Reaches(n.ip, n.ip)
+				m.nodes[i] = nodeState{side: n.side, serves: n.running && plugged, alone: n.running && !plugged, stores: n.stores()}
 			}
 			for i, p := range w.people {
 				m.devices[i] = p.terminal.connection()
