@@ -307,4 +307,7 @@ func (c *Client) receive(b *messages.Batch, now time.Time) {
 		c.list.latest[it.User] = p
 		c.feed.put(p)
 	}
+	for _, e := range c.rooms {
+		e.reviewKept(now)
+	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"rollcall/client"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 // entering expects an enterRoom frame, written as "size data flags grant", and answers it with e, or with success.
@@ -274,4 +275,26 @@ func TestNodeWithoutRoomsGetsOneFrame(t *testing.T) {
 		p, _ = n.welcomed("s3", false)
 		p.entering("50", nil)
 	})
+}
+
+func TestAMemberWhomAWatchShowsOfflineIsNotKept(t *testing.T) {
+	for _, roomFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNode(t)
+			c, p := watchingAlice(t, n, n.config())
+			r := p.enter(c, client.RoomOptions{}, "50")
+			p.room(&messages.RoomView{Complete: true, Total: 2, Members: []*messages.RoomMember{{User: alice}}}, "b")
+			synctest.Wait()
+			p.drop()
+			p, _ = n.welcomed("s1", true)
+			p.entering("50", nil)
+			if roomFirst {
+				p.room(&messages.RoomView{Complete: true}, "")
+			}
+			if p.batch(1, item(alice, 2, presence.Offline)); !roomFirst {
+				p.room(&messages.RoomView{Complete: true}, "")
+			}
+			shows(t, r, "b/1")
+		})
+	}
 }

@@ -186,15 +186,15 @@ func (e *roomEntry) receive(m *messages.RoomView, now time.Time) {
 	e.publish()
 }
 
-// dropKept removes the kept members whose time is over, and sets the timer for the next. If the window is full or lacks
-// members, it removes all: they may just be outside it.
+// dropKept removes the kept members whose time is over or whom a watch shows as offline, and sets the timer for the next.
+// If the window is full or lacks members, it removes all: they may just be outside it.
 func (e *roomEntry) dropKept(now time.Time) {
 	if e.expiry != nil {
 		e.expiry.Stop()
 	}
 	full, next := len(e.members) >= e.size || len(e.members) < e.total, e.grace
 	for user, m := range e.kept {
-		if left := m.lost.Add(e.grace).Sub(now); full || left <= 0 {
+		if left := m.lost.Add(e.grace).Sub(now); full || left <= 0 || e.c.list.latest[user].Availability == presence.Offline {
 			delete(e.kept, user)
 		} else {
 			next = min(next, left)
@@ -206,11 +206,17 @@ func (e *roomEntry) dropKept(now time.Time) {
 	e.expiry = time.AfterFunc(next, func() {
 		e.c.mu.Lock()
 		defer e.c.mu.Unlock()
-		if e.live && len(e.kept) > 0 {
-			e.dropKept(time.Now())
+		e.reviewKept(time.Now())
+	})
+}
+
+// reviewKept calls dropKept, and tells the handles if that changes the view.
+func (e *roomEntry) reviewKept(now time.Time) {
+	if before := len(e.kept); e.live && before > 0 {
+		if e.dropKept(now); len(e.kept) < before {
 			e.publish()
 		}
-	})
+	}
 }
 
 func (e *roomEntry) view() RoomView {
