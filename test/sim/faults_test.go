@@ -1,6 +1,9 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // fault is a kind of fault. When play returns, all members run and reach each other.
 type fault struct {
@@ -119,11 +122,14 @@ func flap(w *world) {
 	}
 }
 
+// goBackInTime stops all nodes and restores a backup. That outlasts the grace: no node could keep a device online whose
+// session began after the backup.
 func goBackInTime(w *world) {
 	backup := w.backUp()
 	w.dice.sleep(5, 40)
 	w.kill(w.members()...)
-	w.dice.sleep(5, 15)
+	time.Sleep(w.history.grace)
+	w.dice.sleep(0, 5)
 	for i, m := range w.members() {
 		if m.dir = ""; i == 0 {
 			m.dir = w.restoredDisk(backup)

@@ -103,7 +103,7 @@ const (
 
 func (v view) String() string { return [...]string{"watch", "group", "room"}[v] }
 
-// sighting is a change of a person in a view. One whom the view does not list is PresenceUnknown.
+// sighting is a change of a person in a view. One who is no member of the group or the room is PresenceUnknown.
 type sighting struct {
 	time  time.Duration
 	shown presence.Availability

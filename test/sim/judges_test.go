@@ -141,7 +141,7 @@ func (j *judgement) departure(h *history, d *departure) {
 			}
 			_, on := seen.turns()
 			for _, t := range on {
-				if t < d.until && overdue(t) > delivery {
+				if t < d.until && overdue(t) > delivery && !h.changedSides(watcher, t) {
 					j.report(&j.ShownAgain, finding{it, "SHOWN AGAIN", t, watcher, fmt.Sprintf("%s at %.1f, and is back", d.how, d.at.Seconds())})
 				}
 			}
@@ -156,6 +156,13 @@ func (j *judgement) departure(h *history, d *departure) {
 		ghost.detail = fmt.Sprintf("%s at %.1f, and is shown %v too long", d.how, d.at.Seconds(), worst)
 		j.findings = append(j.findings, ghost)
 	}
+}
+
+// changedSides reports whether a watcher has just come from the other side of a partition. What its new side still shows
+// is late, but has not been taken back.
+func (h *history) changedSides(watcher int, t time.Duration) bool {
+	node := h.at(t + tick).watchers[watcher].node
+	return t-h.last(t, func(m *moment) bool { return m.apart(m.watchers[watcher].node, node) }) <= delivery
 }
 
 // due returns when a departed device must be offline on its gateway's side.

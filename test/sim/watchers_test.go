@@ -115,6 +115,9 @@ func (x *watcher) show(it item, a presence.Availability, text, version string) {
 		return
 	}
 	x.screen[it] = text
+	if it.view == inRoom && text == "" && w.people[it.person].roomData != "" {
+		a = presence.Offline // a room shows that by leaving the member out
+	}
 	seen := &w.history.sightings[it.person][x.index][it.view]
 	*seen = append(*seen, sighting{w.now(), a})
 	w.timeline.addFor(x.index, it.person, "    w%d at %v, %v: p%d %q %s", x.index, x.terminal.gateway, it.view, it.person, text, version)
