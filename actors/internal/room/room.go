@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/cluster/topology"
 	"rollcall/messages"
 )
 
@@ -157,6 +158,8 @@ func (r *room) checkCopies(now time.Time) {
 			r.lose(l, now)
 		}
 		switch {
+		case l.lost() && r.mayUseOtherActor(gateway):
+			l.lostAt = now
 		case l.lost() && due(l.lostAt.Add(r.service.grace(r.address.ID.Tenant)), now):
 			r.dropCopy(gateway, now)
 		case !l.lost() && now.Sub(l.heardAt) > listLease: // the actor's messages have stopped, or this process was paused
@@ -164,6 +167,14 @@ func (r *room) checkCopies(now time.Time) {
 			r.resync(now)
 		}
 	}
+}
+
+// mayUseOtherActor reports whether a gateway is a member that may be sending its list to another actor of the room. A node
+// that is suspected has a stand-in, so the lack of that list does not mean that its people have left.
+func (r *room) mayUseOtherActor(gateway string) bool {
+	e := r.service.env
+	owner, _ := e.Node.Table().Owner(r.address.Shard())
+	return e.IsMember(gateway) && (e.Node.Suspected(topology.NodeOf(gateway)) || e.Node.Suspected(owner.ID))
 }
 
 // check is the periodic look at a room. It ends what has run out, and closes the room once it is unused.
