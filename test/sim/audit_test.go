@@ -24,17 +24,15 @@ func (x *watcher) audit() {
 			continue
 		}
 		own, app := w.api(x.token, gateway.url()), w.api(w.tenant.appToken, gateway.url())
-		for before := w.read(own, app); ; {
+		for before := x.look(own, app); ; {
 			time.Sleep(auditEvery)
-			var shown screen
-			w.locked(func() { shown = maps.Clone(x.screen) })
-			after := w.read(own, app)
+			after := x.look(own, app)
 			if _, still := x.healthySince(); still != since {
 				break
 			}
 			w.locked(func() {
-				wrong := differences(shown, before, after)
-				maps.Copy(wrong, w.untruths(after))
+				wrong := differences(before, after)
+				maps.Copy(wrong, w.untruths(after.read))
 				w.history.audits[x.index] = append(w.history.audits[x.index], audit{w.now(), wrong})
 				x.passed.Store(len(wrong) == 0)
 			})
@@ -42,6 +40,15 @@ func (x *watcher) audit() {
 		}
 		x.passed.Store(false)
 	}
+}
+
+// look is a screen, and the read that followed it.
+type look struct{ shown, read screen }
+
+func (x *watcher) look(own, app *client.API) (l look) {
+	x.world.locked(func() { l.shown = maps.Clone(x.screen) })
+	l.read = x.world.read(own, app)
+	return l
 }
 
 func (x *watcher) healthySince() (*member, time.Duration) {
@@ -100,21 +107,22 @@ func (w *world) read(own, app *client.API) screen {
 	return s
 }
 
-// differences describes the items of a screen that differ from the reads before and after it. An item that has changed
-// between the reads may be on its way, and is left to the next audit. Counts are compared if all people are right.
-func differences(shown, before, after screen) map[item]string {
+// differences describes the items of a screen that differ twice in a row from an unchanged read. At a single look, a
+// change may be on its way. Counts are compared if all people are right.
+func differences(before, after look) map[item]string {
 	wrong := map[item]string{}
-	if failure := after[readFailure]; failure != "" {
+	if failure := after.read[readFailure]; failure != "" {
 		wrong[readFailure] = "cannot be read: " + failure
 	}
-	if len(wrong) > 0 || before[readFailure] != "" {
+	if len(wrong) > 0 || before.read[readFailure] != "" {
 		return wrong
 	}
 	agrees := func(it item) bool {
-		if before[it] == after[it] && shown[it] != after[it] {
-			wrong[it] = fmt.Sprintf("shows %q, but a read has %q", shown[it], after[it])
+		want := after.read[it]
+		if before.read[it] == want && before.shown[it] != want && after.shown[it] != want {
+			wrong[it] = fmt.Sprintf("shows %q, but a read has %q", after.shown[it], want)
 		}
-		return shown[it] == after[it]
+		return after.shown[it] == want
 	}
 	for v := range numViews {
 		all := true

@@ -90,10 +90,12 @@ func TestJudges(t *testing.T) {
 func TestAuditComparesWhatTwoReadsAgreeOn(t *testing.T) {
 	for _, it := range []item{{inWatch, 3}, {inRoom, 0}, {inGroup, everybody}} {
 		old, fresh := screen{it: "old"}, screen{it: "fresh"}
-		if differences(old, fresh, fresh)[it] == "" || differences(old, nil, nil)[it] == "" || differences(nil, fresh, fresh)[it] == "" {
-			t.Errorf("%v: an outdated, extra or missing item was not found", it)
+		for _, l := range []look{{old, fresh}, {old, nil}, {nil, fresh}} {
+			if differences(l, l)[it] == "" {
+				t.Errorf("%v was not found", l)
+			}
 		}
-		if wrong := differences(old, old, fresh); len(wrong) > 0 {
+		if wrong := differences(look{old, old}, look{old, fresh}); len(wrong) > 0 {
 			t.Errorf("%v: a change that is on its way gives %v", it, wrong)
 		}
 	}
