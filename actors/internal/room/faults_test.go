@@ -176,16 +176,20 @@ func TestASuspectedGatewayKeepsItsMembers(t *testing.T) {
 	inCluster(t, func(t *testing.T, _ *Network, nodes []*PeerNode) {
 		name := roomOf(nodes[2])
 		ada, bob := connect(t, nodes[0], "ada").enter(name), connect(t, nodes[2], "bob").enter(name)
+		cy := connect(t, nodes[0], "cy").enter(name)
 		Wait(time.Second)
 		for _, suspected := range []bool{true, false} {
 			for _, other := range nodes[:2] {
 				other.Cluster().Suspect(nodes[2].ID, suspected)
 				nodes[2].Cluster().Suspect(other.ID, suspected)
 			}
+			Wait(5 * time.Second)
+			cy.drop()
+			cy = connect(t, nodes[2], "cy").enter(name)
 			Wait(time.Minute)
 		}
 		for _, g := range []*guest{ada, bob} {
-			g.sees("ada bob")
+			g.sees("ada bob cy")
 			g.sawLeave()
 		}
 	})

@@ -21,6 +21,7 @@ type list struct {
 	entries map[uint64]*messages.RoomEntry
 	heardAt time.Time
 	lostAt  time.Time // for a gateway's copy: since when the list's gateway is out of reach; otherwise zero
+	told    uint64    // for a gateway's copy: the number of the own list that was last sent directly to the list's gateway
 }
 
 // outdated reports whether m was overtaken by a message that the list has taken. l may be nil.

@@ -177,12 +177,31 @@ func (r *room) mayUseOtherActor(gateway string) bool {
 	return e.IsMember(gateway) && (e.Node.Suspected(topology.NodeOf(gateway)) || e.Node.Suspected(owner.ID))
 }
 
+// tellDirectly sends the own list, if it has changed, to the gateways that the actor may not reach. A member who has moved
+// here would otherwise leave the room there.
+func (r *room) tellDirectly(now time.Time) {
+	e := r.service.env
+	for gateway, l := range r.copies {
+		if !r.mayUseOtherActor(gateway) || l.told == r.own.seq && len(r.unsent) == 0 {
+			continue
+		}
+		if len(r.unsent) > 0 {
+			r.send(now) // gives the changes their number
+		}
+		news := &messages.RoomNews{Room: messages.FromUser(r.address.ID), List: r.own.whole(e.Node.Name)}
+		if e.Node.TellNode(topology.NodeOf(gateway), news) == nil {
+			l.told = r.own.seq
+		}
+	}
+}
+
 // check is the periodic look at a room. It ends what has run out, and closes the room once it is unused.
 func (r *room) check(now time.Time) {
 	for x := range r.visits {
 		x.check(now)
 	}
 	r.checkCopies(now)
+	r.tellDirectly(now)
 	if len(r.visits)+len(r.readers) > 0 {
 		r.usedAt = now
 	}
