@@ -172,6 +172,9 @@ func (w *world) chooseMinority() []*member {
 func (w *world) separate(minority []*member, on bool) {
 	w.cut(minority, slices.DeleteFunc(w.members(), func(m *member) bool { return slices.Contains(minority, m) }), on)
 	w.locked(func() {
+		for i, p := range w.people {
+			w.stranded[i] = on && !slices.ContainsFunc(minority, func(m *member) bool { return m.hasCopy(p.id) })
+		}
 		for _, m := range minority {
 			if m.side = 0; on {
 				m.side = 1

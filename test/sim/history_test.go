@@ -47,6 +47,7 @@ type moment struct {
 	nodes    [maxNodes]nodeState
 	devices  [numPeople]connection
 	watchers [numWatchers]connection
+	stranded [numPeople]bool // the smaller side of a partition has no copy of the person
 }
 
 type nodeState struct {

@@ -109,13 +109,14 @@ func (h *history) gone(person int, t time.Duration) bool {
 	return false
 }
 
-// partitioned reports whether a partition lay between a device and the node that a watcher has at t, then or within the
-// time of recovery before. An unplugged node is cut off from the devices at others, but its own can move in time.
+// partitioned reports whether a partition lay between the node that a watcher has at t and a person's device, or all
+// copies of the person, then or within the time of recovery before. An unplugged node is cut off from the devices at
+// others, but its own can move in time.
 func (h *history) partitioned(person, watcher int, t time.Duration) bool {
 	node := h.at(t + tick).watchers[watcher].node
 	return t-h.last(t, func(m *moment) bool {
 		gateway := m.devices[person].node
-		return m.apart(gateway, node) || m.nodes[node].alone && gateway != node
+		return m.apart(gateway, node) || m.nodes[node].alone && gateway != node || m.nodes[node].side != 0 && m.stranded[person]
 	}) <= recovery
 }
 

@@ -14,9 +14,11 @@ import (
 
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/topology"
+	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/base/linknet"
 	"rollcall/internal/node"
 	"rollcall/internal/testkit/simnet"
+	"rollcall/presence"
 )
 
 const publicPort, adminPort, gossipPort, peerPort = 8080, 8081, 7946, 7947
@@ -40,6 +42,11 @@ func (m *member) String() string          { return fmt.Sprint("n", m.index) }
 func (m *member) addr(port uint16) string { return netip.AddrPortFrom(m.ip, port).String() }
 func (m *member) url() string             { return "http://" + m.addr(publicPort) }
 func (m *member) stores() bool            { return m.roles&topology.Presence != 0 }
+
+func (m *member) hasCopy(user string) bool {
+	self, _ := m.node.Membership()
+	return m.node.Front.Actors.Table().Holds(presence.UserID{Tenant: devissuer.HomeTenant, MRI: user}.Shard(), self.ID)
+}
 
 // planNodes chooses three nodes that store users, and up to two more that may be pure gateways.
 func (w *world) planNodes() {

@@ -32,7 +32,8 @@ type world struct {
 
 	mu        sync.Mutex // also guards the fields of nodes and clients that change; never held while time passes
 	nodes     [maxNodes]*member
-	disturbed time.Duration // when a node or a link last failed, changed or returned
+	disturbed time.Duration   // when a node or a link last failed, changed or returned
+	stranded  [numPeople]bool // see moment
 	history   history
 }
 
@@ -106,7 +107,7 @@ func (w *world) awaitAgreement() {
 func (w *world) record() {
 	for ; ; time.Sleep(tick) {
 		w.locked(func() {
-			var m moment
+			m := moment{stranded: w.stranded}
 			for i, n := range w.nodes {
 				plugged := w.net.Reaches(n.ip, n.ip)
 				m.nodes[i] = nodeState{side: n.side, serves: n.running && plugged, alone: n.running && !plugged, stores: n.stores()}
