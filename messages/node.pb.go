@@ -239,6 +239,7 @@ type Publish struct {
 	Trace         string                 `protobuf:"bytes,10,opt,name=trace,proto3" json:"trace,omitempty"`         // W3C traceparent; empty if not traced
 	Write         *WriteStamp            `protobuf:"bytes,11,opt,name=write,proto3" json:"write,omitempty"`         // not set for the renewal of a lease
 	Statement     *Statement             `protobuf:"bytes,12,opt,name=statement,proto3" json:"statement,omitempty"` // of the device's gateway, from protocol 11 on
+	Heard         int64                  `protobuf:"varint,13,opt,name=heard,proto3" json:"heard,omitempty"`        // with a statement: when the device was certainly connected, in Unix ms of the cluster's clock; 0 if unknown
 	Ending        uint32                 `protobuf:"varint,210,opt,name=ending,proto3" json:"ending,omitempty"`     // why the device is absent, as an ending.Cause; 0 if it is present or the cause is unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -356,6 +357,13 @@ func (x *Publish) GetStatement() *Statement {
 		return x.Statement
 	}
 	return nil
+}
+
+func (x *Publish) GetHeard() int64 {
+	if x != nil {
+		return x.Heard
+	}
+	return 0
 }
 
 func (x *Publish) GetEnding() uint32 {
@@ -3888,7 +3896,7 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"must_exist\x18\x03 \x01(\bR\tmustExist\x12\x16\n" +
 	"\x06repeat\x18\x04 \x01(\bR\x06repeat\x12#\n" +
-	"\rends_with_day\x18\xb4\x01 \x01(\bR\vendsWithDay\"\x97\x03\n" +
+	"\rends_with_day\x18\xb4\x01 \x01(\bR\vendsWithDay\"\xad\x03\n" +
 	"\aPublish\x123\n" +
 	"\tmutations\x18\x01 \x03(\v2\x15.rollcall.v1.MutationR\tmutations\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -3903,7 +3911,8 @@ const file_node_proto_rawDesc = "" +
 	"\x05trace\x18\n" +
 	" \x01(\tR\x05trace\x12-\n" +
 	"\x05write\x18\v \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x124\n" +
-	"\tstatement\x18\f \x01(\v2\x16.rollcall.v1.StatementR\tstatement\x12\x17\n" +
+	"\tstatement\x18\f \x01(\v2\x16.rollcall.v1.StatementR\tstatement\x12\x14\n" +
+	"\x05heard\x18\r \x01(\x03R\x05heard\x12\x17\n" +
 	"\x06ending\x18\xd2\x01 \x01(\rR\x06ending\"\x96\x02\n" +
 	"\tPublished\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x18\n" +

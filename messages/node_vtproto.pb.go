@@ -194,6 +194,11 @@ func (m *Publish) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0x90
 	}
+	if m.Heard != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Heard))
+		i--
+		dAtA[i] = 0x68
+	}
 	if m.Statement != nil {
 		size, err := m.Statement.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -3749,6 +3754,9 @@ func (m *Publish) SizeVT() (n int) {
 		l = m.Statement.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Heard != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Heard))
+	}
 	if m.Ending != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.Ending))
 	}
@@ -5669,6 +5677,25 @@ func (m *Publish) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 13:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Heard", wireType)
+			}
+			m.Heard = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Heard |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		case 210:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field Ending", wireType)

@@ -72,7 +72,7 @@ type SessionQuestion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	Contested     bool                   `protobuf:"varint,3,opt,name=contested,proto3" json:"contested,omitempty"` // the gateway is to ping the client, and then publish its session again
+	Contested     bool                   `protobuf:"varint,3,opt,name=contested,proto3" json:"contested,omitempty"` // the gateway is to repeat its statement
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -7,6 +7,7 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/internal/base/endcause"
+	"rollcall/internal/base/online"
 	"rollcall/shard"
 	"rollcall/wheel"
 )
@@ -16,6 +17,9 @@ import (
 const (
 	// AskAfter is how long a connection may be silent before it is pinged.
 	AskAfter = 20 * time.Second
+	// firstPing replaces AskAfter for a client that has been sending by itself, as the SDKs do. Its silence is then stored
+	// early, so that the loss of this gateway hardly prolongs its session.
+	firstPing = AskAfter - pongTimeout
 	// pongTimeout is how long a device has to answer a ping before it counts as silent.
 	pongTimeout = 8 * time.Second
 	// silenceLost is how long after its last sign of life a silent device counts as disconnected. The tenant's grace
@@ -46,13 +50,12 @@ func (c *connection) check(now time.Time) {
 		c.reportAbsence(now)
 		e.session.report()
 	}
-	interval := c.pingInterval()
-	c.checkAt = heard.Add(interval)
+	c.checkAt = heard.Add(firstPing)
 	_, oneWay := c.conn.(interface{ OneWay() })
-	if oneWay || silence >= interval-pongTimeout { // a client that was heard more recently needs no ping
+	if oneWay || silence >= firstPing { // a client that was heard more recently needs no ping
 		e.gw.pings.expect(e, now)
 		c.conn.Ping()
-		c.checkAt = now.Add(interval)
+		c.checkAt = now.Add(c.pingInterval())
 	}
 	e.session.renewLease()
 	if now.Unix() >= e.watches.renewAt {
@@ -63,6 +66,16 @@ func (c *connection) check(now time.Time) {
 // pingInterval returns AskAfter, or less if a silent device's grace would otherwise end before its ping has timed out.
 func (c *connection) pingInterval() time.Duration {
 	return min(AskAfter, silenceLost+c.endpoint.gw.Policies.Of(c.endpoint.key.User.Tenant).Grace-pongTimeout)
+}
+
+// certainlyHeard returns the device's last sign of life by the cluster's clock, in unix ms. It returns 0 if that may have
+// been held up by a pause or a partition that has only just ended.
+func (c *connection) certainlyHeard(now time.Time) int64 {
+	gw := c.endpoint.gw
+	if c.conn == nil || now.Sub(c.conn.LastHeard()) < online.AnswerTime || gw.Stalls.EndedAfter(time.Now().Add(-SilentAfter)) {
+		return 0
+	}
+	return c.conn.LastHeard().Add(gw.Latest(now).Sub(now)).UnixMilli()
 }
 
 // silent reports whether the device has not answered a ping in time.

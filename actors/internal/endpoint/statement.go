@@ -89,7 +89,7 @@ func (d *deviceSession) state() {
 		m.Value = presence.Session{LastActive: used}
 	}
 	p, word := d.publication(m, now), d.word()
-	if p.Statement = word; d.last != nil {
+	if p.Statement, p.Heard = word, e.client.certainlyHeard(now); d.last != nil {
 		p.Known = d.last.stamp
 	}
 	e.gw.Node.Ask(cluster.User(e.key.User), p.Message(nil), env.RequestTimeout, func(a any, err error) {
@@ -159,7 +159,7 @@ func (d *deviceSession) inherit() {
 
 func (d *deviceSession) onInquired(m inquired) {
 	if d.inherit(); m.contested {
-		d.prove()
+		d.state()
 	}
 }
 

@@ -37,7 +37,9 @@ func (u *user) inquire(now time.Time) time.Time {
 	s := &u.sessions
 	lead, due := s.lead(now), int64(unending)
 	for e := range s.all() {
-		due = min(due, cmp.Or(s.doubtAt, unending))
+		if due = min(due, cmp.Or(s.doubtAt, unending)); heldBack(e) {
+			due = 0
+		}
 		if at := online.Due(*e, s.facts(*e), now.UnixMilli()+lead); at != 0 {
 			due = min(due, at-lead)
 		}
@@ -73,10 +75,13 @@ func (u *user) onInquiryDone(q *inquiry) {
 		}
 	}
 	for _, asked := range q.sessions {
-		// After a pause of this process, a missing answer proves nothing.
-		if e := s.of(asked.key); e != nil && q.stalls == u.owner.Stalls.Count() && online.Ends(*e, s.facts(*e), asked.Inquiry) {
+		switch e := s.of(asked.key); {
+		case e == nil || q.stalls != u.owner.Stalls.Count(): // after a pause of this process, a missing answer proves nothing
+		case online.Ends(*e, s.facts(*e), asked.Inquiry):
 			s.end(e, now)
 			ended = append(ended, *e)
+		case heldBack(e):
+			e.Expires = unending
 		}
 	}
 	if len(ended) > 0 {

@@ -344,7 +344,10 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 	u.acknowledge(ctx, f, m.copies)
 	if f.announced {
 		u.owner.Metrics.Visible.Inc()
-		u.watchers.announce(f.cause)
+		// While watchers wait for the user's devices, this owner's own changes wait with them.
+		if !f.byTime || u.watchers.deferred == 0 || r.withheld() || r.gone || !u.awaitDevices(u.owner.Now()) {
+			u.watchers.announce(f.cause)
+		}
 	}
 	if next := r.queued; next != nil {
 		r.queued = nil

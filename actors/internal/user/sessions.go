@@ -29,6 +29,7 @@ type sessions struct {
 	counted []heldSession   // what the sessions have added to their gateways' checksums
 	ended   *[]endedSession // oldest first; nil if there was none
 	doubtAt int64           // when to ask about sessions that no gateway has confirmed to this owner, in unix ms; or 0
+	guessed int64           // when another owner has last ended a session, in unix ms
 	quietTo int64           // no inquiry begins before this time, in unix ms; unending while one runs
 }
 
@@ -66,12 +67,18 @@ func (s *sessions) count() (n int) {
 	return n
 }
 
-// contested reports whether the owner waits for a device to answer a ping.
+// contested reports whether another owner may show the user differently, until a gateway has answered this one.
 func (s *sessions) contested() bool {
-	return slices.ContainsFunc(s.record.Kind(presence.KindSession), func(e presence.Element) bool {
-		return online.Contested(e) && online.AwaitsProof(e, s.facts(e))
-	})
+	for e := range s.all() {
+		if heldBack(e) || online.Contested(*e) && online.AwaitsProof(*e, s.facts(*e)) {
+			return true
+		}
+	}
+	return false
 }
+
+// heldBack reports whether a session waits only for an inquiry to be shown.
+func heldBack(e *presence.Element) bool { return e.Expires != unending && !online.Contested(*e) }
 
 func (s *sessions) facts(e presence.Element) online.Facts {
 	f := online.Facts{Grace: s.record.policy().Grace, LoginsUntil: s.holders.loginsUntil.Load()}
@@ -129,6 +136,7 @@ func (u *user) onStatement(ctx actor.Context, m *write.Message, w waiter, now ti
 	current := e != nil && online.StatementOf(*e) == word
 	if current {
 		u.sessions.confirm(word)
+		f = cmp.Or(u.sessions.refute(e, m, now), f)
 	}
 	if e == nil || current && word.Here() && (online.Contested(*e) || e.Stamp.Compare(m.Known) < 0) {
 		w.refusal = write.Status(presence.ErrNoSession)
@@ -143,6 +151,25 @@ func (u *user) onStatement(ctx actor.Context, m *write.Message, w waiter, now ti
 		u.commit(f)
 	}
 	u.settle(now)
+}
+
+// refute ends the contest of a session if the statement m allows it. It returns the commit that this needs, or nil.
+func (s *sessions) refute(e *presence.Element, m *write.Message, now time.Time) *pendingCommit {
+	restored, ok := online.Refute(*e, s.facts(*e), s.guessed, m.Heard-s.lead(now), cmp.Or(m.Known.Node, s.record.env.Seed))
+	if !ok {
+		return nil
+	}
+	*e = restored
+	e.Expires = unending
+	return &pendingCommit{elements: []presence.Element{s.record.asReported(*e)}, announceAlways: true}
+}
+
+// merge is online.Merge, and remembers when the other copy was ended.
+func (s *sessions) merge(shown, other presence.Element) (_ presence.Element, corrected bool) {
+	if online.EndedByOwner(other) {
+		s.guessed = max(s.guessed, other.Expires)
+	}
+	return online.Merge(shown, other, s.record.policy().Rules.IdleAfter)
 }
 
 // onHello lets a session follow its device to a new connection, until that gateway's statement arrives. It reports
@@ -198,10 +225,11 @@ func (s *sessions) published(m *write.Message, before int, now time.Time) {
 		case e.Value == nil:
 			list[i] = s.export(e, now)
 		case !ok, online.Contested(e):
+		case !slices.ContainsFunc(m.Mutations, func(x presence.Mutation) bool { return x.Key == e.Key }):
 		case e.Expires != unending:
 			list[i] = s.renewed(e, m, now)
-		case s.count() > before && s.record.env.Latest(now).Sub(time.UnixMilli(e.Stamp.Version.Millis())) >= online.AnswerTime:
-			s.doubt(now) // the departure may have overtaken this publish, and found no session
+		case s.count() > before && s.late(e, now): // the departure may have overtaken this publish, and found no session
+			s.holdBack(&list[i], now)
 		case v.Statement == m.Statement && m.Gateway != "":
 			s.confirm(m.Statement)
 		}
@@ -242,14 +270,14 @@ func (s *sessions) mergeStored(e presence.Element, shown presence.State, now tim
 	if own != nil && own.Stamp == e.Stamp && e.Value != nil && online.StatementOf(e).Gateway == "" {
 		return nil // a stored lease says nothing new
 	}
-	if e = s.imported(e, shown, now); own == nil {
-		if deadline := online.Deadline(e, s.facts(e)); deadline != 0 && deadline <= r.env.Latest(now).UnixMilli() {
-			e = online.End(e, deadline-s.lead(now)) // a device that is gone must not appear for the time of an inquiry
-		}
+	if e = s.imported(e, shown, now); (own == nil || !own.Live(now)) && s.late(e, now) {
+		s.holdBack(&e, now)
+	}
+	if own == nil {
 		r.merge(e, now)
 		return nil
 	}
-	merged, corrected := online.Merge(*own, e, r.policy().Rules.IdleAfter)
+	merged, corrected := s.merge(*own, e)
 	r.advance(merged.Stamp.Version, now)
 	if *own = merged; !corrected {
 		return nil
@@ -271,17 +299,31 @@ func (s *sessions) adopt(e presence.Element, m *messages.Adopt, now time.Time) (
 	} else if s.of(e.Key) == nil {
 		return e, r.merge(e, now)
 	}
-	merged, _ := online.Merge(shown, other, r.policy().Rules.IdleAfter)
+	merged, _ := s.merge(shown, other)
 	r.Drop(func(old presence.Element) bool { return old.Key == e.Key })
 	r.merge(merged, now)
 	return merged, merged.Stamp != own.Stamp && !online.Contested(merged)
 }
 
-// keepOffline expires the contested sessions of a user who is shown as offline, until their devices have answered.
+// late reports whether the news of a session is so old that its device may have left since.
+func (s *sessions) late(e presence.Element, now time.Time) bool {
+	said := max(e.Stamp.Version.Millis(), time.UnixMicro(online.StatementOf(e).At).UnixMilli())
+	return s.record.env.Latest(now).Sub(time.UnixMilli(said)) >= online.AnswerTime
+}
+
+// holdBack keeps a session out of the user's state until the gateways have confirmed it, so that a device which is gone
+// does not appear for the time of an inquiry.
+func (s *sessions) holdBack(e *presence.Element, now time.Time) {
+	if online.StatementOf(*e).Gateway != "" {
+		e.Expires = now.UnixMilli()
+	}
+}
+
+// keepOffline holds back the contested sessions of a user who is shown as offline.
 func (s *sessions) keepOffline(now time.Time) {
 	for e := range s.all() {
-		if s.record.state.Availability == presence.Offline && online.Contested(*e) && online.StatementOf(*e).Gateway != "" {
-			e.Expires = now.UnixMilli()
+		if s.record.state.Availability == presence.Offline && online.Contested(*e) {
+			s.holdBack(e, now)
 		}
 	}
 }

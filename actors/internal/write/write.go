@@ -254,6 +254,7 @@ type Origin struct {
 	Ending   endcause.Cause // why the device is absent; zero if it is present or the cause is unknown
 
 	Statement presence.Statement // zero if the gateway runs an earlier release, or the publish does not concern the session
+	Heard     int64              // see messages.Publish
 }
 
 // Message builds the *Message for the user's actor with the given stamp. p.Message can be passed as a Request.
@@ -307,7 +308,7 @@ func (m *Message) Wire() proto.Message {
 	wire := &messages.Publish{
 		Device: m.Device, Received: m.Received, Gateway: m.Gateway, Attached: m.Attached, Id: m.ID, Again: m.Again,
 		Trace: m.Trace, Write: m.Write, Stamp: uint64(m.Known.Version), StampNode: m.Known.Node, Ending: uint32(m.Ending),
-		Statement: messages.FromStatement(m.Statement),
+		Statement: messages.FromStatement(m.Statement), Heard: m.Heard,
 	}
 	for _, x := range m.Mutations {
 		wire.Mutations = append(wire.Mutations, messages.FromMutation(x))
@@ -321,7 +322,7 @@ func FromWire(wire *messages.Publish) (m *Message, err error) {
 		Mutations: make([]presence.Mutation, len(wire.Mutations)), Device: wire.Device, Received: wire.Received, Trace: wire.Trace, Write: wire.Write,
 		Origin: Origin{
 			Gateway: wire.Gateway, Attached: wire.Attached, ID: wire.Id, Again: wire.Again, Ending: endcause.FromWire(wire.Ending),
-			Known: presence.Stamp{Version: presence.Version(wire.Stamp), Node: wire.StampNode}, Statement: messages.ToStatement(wire.Statement),
+			Known: presence.Stamp{Version: presence.Version(wire.Stamp), Node: wire.StampNode}, Statement: messages.ToStatement(wire.Statement), Heard: wire.Heard,
 		},
 	}
 	for i, x := range wire.Mutations {

@@ -5,7 +5,7 @@
 //  1. Only a gateway says whether its device is here or has left. The newest statement holds, and is stored ([Hear]).
 //  2. A session has one deadline: the end of the grace after its departure or its gateway's loss ([Deadline]).
 //  3. An owner's end of a session is a guess, which replaces only the copy that it has judged ([End]). An owner that
-//     still shows the session keeps it as contested ([Merge]), until the device has answered a ping or has left.
+//     still shows the session keeps it as contested ([Merge]), until the gateway refutes that ([Refute]).
 //  4. An owner asks all gateways before it ends a session ([Due], [Ends]).
 //
 // All times are readings of the cluster's clock in Unix milliseconds, unless a comment says otherwise.
@@ -129,5 +129,14 @@ func EndedByOwner(e presence.Element) bool {
 }
 
 // Contested reports whether e is a session that another owner has ended. It has the stamp of that end, so it replaces no
-// stored copy. Only a new write makes it an ordinary session again.
+// stored copy. Only Refute or a new write makes it an ordinary session again.
 func Contested(e presence.Element) bool { return e.Value != nil && e.Stamp.Node == guess }
+
+// Refute makes a contested session an ordinary one, if its device was heard after the other owner had begun its grace.
+// ended is when that owner ended it, and node goes into the new stamp.
+func Refute(e presence.Element, f Facts, ended, heard int64, node uint64) (_ presence.Element, refuted bool) {
+	if refuted = Contested(e) && ended != 0 && heard > ended-f.Grace.Milliseconds(); refuted {
+		e.Stamp = presence.Stamp{Version: e.Stamp.Version + 1, Node: node}
+	}
+	return e, refuted
+}
