@@ -344,8 +344,8 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 	u.acknowledge(ctx, f, m.copies)
 	if f.announced {
 		u.owner.Metrics.Visible.Inc()
-		// While watchers wait for the user's devices, this owner's own changes wait with them.
-		if !f.byTime || u.watchers.deferred == 0 || r.withheld() || r.gone || !u.awaitDevices(u.owner.Now()) {
+		// This owner's own changes wait for a deferred announcement, unless they hide the user.
+		if f.cause.received != 0 || len(f.choices) > 0 || u.watchers.deferred == 0 || r.withheld() || r.gone {
 			u.watchers.announce(f.cause)
 		}
 	}
