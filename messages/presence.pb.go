@@ -512,6 +512,7 @@ type Statement struct {
 	At            int64                  `protobuf:"varint,3,opt,name=at,proto3" json:"at,omitempty"`          // Unix µs
 	Until         int64                  `protobuf:"varint,4,opt,name=until,proto3" json:"until,omitempty"`    // the end of the grace of a device that has left, in Unix ms; 0 while it is here
 	Cause         uint32                 `protobuf:"varint,5,opt,name=cause,proto3" json:"cause,omitempty"`    // an endcause.Cause
+	Heard         int64                  `protobuf:"varint,6,opt,name=heard,proto3" json:"heard,omitempty"`    // the last sign of life of a device that has left, in Unix ms; 0 if unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -577,6 +578,13 @@ func (x *Statement) GetUntil() int64 {
 func (x *Statement) GetCause() uint32 {
 	if x != nil {
 		return x.Cause
+	}
+	return 0
+}
+
+func (x *Statement) GetHeard() int64 {
+	if x != nil {
+		return x.Heard
 	}
 	return 0
 }
@@ -2012,13 +2020,14 @@ const file_presence_proto_rawDesc = "" +
 	"\vlast_active\x18\x06 \x01(\x03R\n" +
 	"lastActive\x12 \n" +
 	"\vapplication\x18\a \x01(\aR\vapplication\x124\n" +
-	"\tstatement\x18\b \x01(\v2\x16.rollcall.v1.StatementR\tstatement\"y\n" +
+	"\tstatement\x18\b \x01(\v2\x16.rollcall.v1.StatementR\tstatement\"\x8f\x01\n" +
 	"\tStatement\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
 	"\x06opened\x18\x02 \x01(\x03R\x06opened\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x14\n" +
 	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x14\n" +
-	"\x05cause\x18\x05 \x01(\rR\x05cause\"\x8f\x01\n" +
+	"\x05cause\x18\x05 \x01(\rR\x05cause\x12\x14\n" +
+	"\x05heard\x18\x06 \x01(\x03R\x05heard\"\x8f\x01\n" +
 	"\tPreferred\x12\"\n" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x1a\n" +

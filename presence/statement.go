@@ -8,6 +8,7 @@ type Statement struct {
 	Opened  int64  // when the connection was opened, in Unix milliseconds
 	At      int64  // when the gateway made the statement, in Unix microseconds
 	Until   int64  // when the grace of a device that has left ends, in Unix milliseconds; 0 while it is here
+	Heard   int64  // the last sign of life of a device that has left, in Unix milliseconds; 0 if unknown
 	Cause   uint8  // why the connection has ended; it only explains a presence
 }
 
@@ -19,6 +20,6 @@ func (s Statement) Here() bool { return s.Gateway != "" && s.Until == 0 }
 func (s Statement) Compare(o Statement) int {
 	return cmp.Or(
 		cmp.Compare(s.Opened, o.Opened), cmp.Compare(s.At, o.At), cmp.Compare(s.Gateway, o.Gateway),
-		cmp.Compare(s.Until, o.Until), cmp.Compare(s.Cause, o.Cause),
+		cmp.Compare(s.Until, o.Until), cmp.Compare(s.Heard, o.Heard), cmp.Compare(s.Cause, o.Cause),
 	)
 }

@@ -180,3 +180,31 @@ func TestOneWayConnectionIsPingedAlthoughItIsHeard(t *testing.T) {
 		}
 	})
 }
+
+// The device is silent when the partition ends. The other side has ended its session, rightly only if it was silent all along.
+func TestLastSignOfLifeDecidesBetweenTwoSides(t *testing.T) {
+	t.Run("before the cut", func(t *testing.T) {
+		whileIsolated(t, func(_ *testing.T, s isolated) {
+			s.phone.SetDeaf(true)
+			Wait(20 * time.Second)
+			s.phone.Link.Closed()
+			s.watcher.Forget()
+			Wait(time.Second)
+			s.Mend(s.nodes)
+			s.watcher.NeverSaw(presence.Busy)
+		})
+	})
+	t.Run("during the cut", func(t *testing.T) {
+		whileIsolated(t, func(_ *testing.T, s isolated) {
+			near := s.nodes[2].Connect(Carol, "laptop")
+			near.Add(s.user)
+			Wait(30 * time.Second)
+			s.phone.Speak()
+			s.phone.SetDeaf(true)
+			Wait(4 * time.Second)
+			s.Mend(s.nodes)
+			Wait(10 * time.Second)
+			near.NeverSaw(presence.Offline)
+		})
+	})
+}

@@ -16,15 +16,16 @@ import (
 
 // connection is the endpoint's state for its client's current or most recent connection.
 type connection struct {
-	endpoint   *endpoint
-	conn       Conn // nil while the client is disconnected
-	epoch      uint32
-	device     presence.Device
-	unwritten  bool           // conn has queued output that needs a Flush
-	sentAway   bool           // the node's shutdown has ended the connection
-	lostBy     endcause.Cause // why the last connection ended
-	attachedAt int64          // when the latest connection was attached, in unix ms
-	openedAt   int64          // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
+	endpoint    *endpoint
+	conn        Conn // nil while the client is disconnected
+	epoch       uint32
+	device      presence.Device
+	unwritten   bool           // conn has queued output that needs a Flush
+	sentAway    bool           // the node's shutdown has ended the connection
+	lostBy      endcause.Cause // why the last connection ended
+	lastSilence time.Duration  // for how long the last connection had been silent when it ended
+	attachedAt  int64          // when the latest connection was attached, in unix ms
+	openedAt    int64          // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
 
 	lostAt      time.Time // when the last connection ended; zero while connected
 	checkAt     time.Time // when the next heartbeat check is due
@@ -141,7 +142,7 @@ func (c *connection) onDetach(m detach) {
 	if c.conn == nil || m.epoch != c.epoch {
 		return
 	}
-	c.conn = nil
+	c.conn, c.lastSilence = nil, e.gw.Now().Sub(c.conn.LastHeard())
 	e.connected.Store(false)
 	c.lostAt, c.lostBy = e.gw.Now(), m.cause
 	e.queue.Detach()

@@ -98,6 +98,7 @@ type client struct {
 	closed  CloseReason
 }
 
+func (c *client) LastHeard() time.Time                  { return time.Now() }
 func (c *client) SendBatch(_ uint64, updates []*Update) { c.updates = append(c.updates, updates...) }
 func (c *client) Close(r CloseReason)                   { c.closed = r }
 func (*client) Welcome(Attached)                        {}

@@ -7,7 +7,6 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/internal/base/endcause"
-	"rollcall/internal/base/online"
 	"rollcall/shard"
 	"rollcall/wheel"
 )
@@ -68,14 +67,17 @@ func (c *connection) pingInterval() time.Duration {
 	return min(AskAfter, silenceLost+c.endpoint.gw.Policies.Of(c.endpoint.key.User.Tenant).Grace-pongTimeout)
 }
 
-// certainlyHeard returns the device's last sign of life by the cluster's clock, in unix ms. It returns 0 if that may have
-// been held up by a pause or a partition that has only just ended.
-func (c *connection) certainlyHeard(now time.Time) int64 {
-	gw := c.endpoint.gw
-	if c.conn == nil || now.Sub(c.conn.LastHeard()) < online.AnswerTime || gw.Stalls.EndedAfter(time.Now().Add(-SilentAfter)) {
+// heard returns the device's last sign of life by the cluster's clock, in unix ms. It returns 0 if that is younger than
+// minAge, or may have waited in the socket during a pause of this process.
+func (c *connection) heard(now time.Time, minAge time.Duration) int64 {
+	gw, at := c.endpoint.gw, c.lostAt.Add(-c.lastSilence)
+	if c.conn != nil {
+		at = c.conn.LastHeard()
+	}
+	if now.Sub(at) < minAge || gw.Stalls.EndedAfter(time.Now().Add(-SilentAfter)) {
 		return 0
 	}
-	return c.conn.LastHeard().Add(gw.Latest(now).Sub(now)).UnixMilli()
+	return gw.Latest(now).Add(at.Sub(now)).UnixMilli()
 }
 
 // silent reports whether the device has not answered a ping in time.
@@ -162,7 +164,7 @@ func (c *connection) graceEnd(now time.Time) time.Time {
 	if soon := now.Add(SilentCheckEvery); until.Before(soon) {
 		return soon
 	}
-	return until
+	return now.Add(until.Sub(now)) // the clock may have been set since the connection's times were taken
 }
 
 // firstBeat returns the delay before an endpoint's first heartbeat. It varies by endpoint, so that clients that connect

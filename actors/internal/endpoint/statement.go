@@ -60,6 +60,7 @@ func (d *deviceSession) revise() bool {
 		return false // the first departure counts
 	default:
 		w.Until = max(c.graceEnd(now).UnixMilli(), d.keptUntil) + at.Sub(now).Milliseconds()
+		w.Heard = c.heard(now, 0)
 	}
 	if w == old {
 		return false
@@ -89,7 +90,8 @@ func (d *deviceSession) state() {
 		m.Value = presence.Session{LastActive: used}
 	}
 	p, word := d.publication(m, now), d.word()
-	if p.Statement, p.Heard = word, e.client.certainlyHeard(now); d.last != nil {
+	// A very recent frame may have been held up by the partition that has just ended.
+	if p.Statement, p.Heard = word, e.client.heard(now, online.AnswerTime); d.last != nil {
 		p.Known = d.last.stamp
 	}
 	e.gw.Node.Ask(cluster.User(e.key.User), p.Message(nil), env.RequestTimeout, func(a any, err error) {

@@ -29,7 +29,7 @@ type sessions struct {
 	counted []heldSession   // what the sessions have added to their gateways' checksums
 	ended   *[]endedSession // oldest first; nil if there was none
 	doubtAt int64           // when to ask about sessions that no gateway has confirmed to this owner, in unix ms; or 0
-	guessed int64           // when another owner has last ended a session, in unix ms
+	guessed int64           // when another owner has last ended a session, in unix ms of the cluster's clock
 	quietTo int64           // no inquiry begins before this time, in unix ms; unending while one runs
 }
 
@@ -136,7 +136,7 @@ func (u *user) onStatement(ctx actor.Context, m *write.Message, w waiter, now ti
 	current := e != nil && online.StatementOf(*e) == word
 	if current {
 		u.sessions.confirm(word)
-		f = cmp.Or(u.sessions.refute(e, m, now), f)
+		f = cmp.Or(u.sessions.refute(e, m), f)
 	}
 	if e == nil || current && word.Here() && (online.Contested(*e) || e.Stamp.Compare(m.Known) < 0) {
 		w.refusal = write.Status(presence.ErrNoSession)
@@ -154,8 +154,8 @@ func (u *user) onStatement(ctx actor.Context, m *write.Message, w waiter, now ti
 }
 
 // refute ends the contest of a session if the statement m allows it. It returns the commit that this needs, or nil.
-func (s *sessions) refute(e *presence.Element, m *write.Message, now time.Time) *pendingCommit {
-	restored, ok := online.Refute(*e, s.facts(*e), s.guessed, m.Heard-s.lead(now), cmp.Or(m.Known.Node, s.record.env.Seed))
+func (s *sessions) refute(e *presence.Element, m *write.Message) *pendingCommit {
+	restored, ok := online.Refute(*e, s.facts(*e), s.guessed, m.Heard, cmp.Or(m.Known.Node, s.record.env.Seed))
 	if !ok {
 		return nil
 	}
@@ -167,7 +167,10 @@ func (s *sessions) refute(e *presence.Element, m *write.Message, now time.Time) 
 // merge is online.Merge, and remembers when the other copy was ended.
 func (s *sessions) merge(shown, other presence.Element) (_ presence.Element, corrected bool) {
 	if online.EndedByOwner(other) {
-		s.guessed = max(s.guessed, other.Expires)
+		s.guessed = max(s.guessed, other.Expires+s.lead(s.record.env.Now()))
+		if other.Stamp.Version.Millis() == shown.Stamp.Version.Millis() && online.Confirms(shown, s.facts(shown), s.guessed) {
+			other.Stamp.Version = max(other.Stamp.Version, shown.Stamp.Version)
+		}
 	}
 	return online.Merge(shown, other, s.record.policy().Rules.IdleAfter)
 }
@@ -274,6 +277,11 @@ func (s *sessions) mergeStored(e presence.Element, shown presence.State, now tim
 		s.holdBack(&e, now)
 	}
 	if own == nil {
+		if ended, _ := r.Get(e.Key); online.EndedByOwner(ended) && online.StatementOf(e).Gateway != "" && e.Stamp.Compare(ended.Stamp) > 0 {
+			if merged, _ := s.merge(e, ended); online.Contested(merged) {
+				e = online.End(merged, ended.Expires)
+			}
+		}
 		r.merge(e, now)
 		return nil
 	}

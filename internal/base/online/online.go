@@ -135,8 +135,16 @@ func Contested(e presence.Element) bool { return e.Value != nil && e.Stamp.Node 
 // Refute makes a contested session an ordinary one, if its device was heard after the other owner had begun its grace.
 // ended is when that owner ended it, and node goes into the new stamp.
 func Refute(e presence.Element, f Facts, ended, heard int64, node uint64) (_ presence.Element, refuted bool) {
-	if refuted = Contested(e) && ended != 0 && heard > ended-f.Grace.Milliseconds(); refuted {
+	if refuted = Contested(e) && ended != 0 && disproves(heard, ended, f); refuted {
 		e.Stamp = presence.Stamp{Version: e.Stamp.Version + 1, Node: node}
 	}
 	return e, refuted
 }
+
+// Confirms reports whether the departure in e shows that another owner was right to end an earlier copy of the session.
+func Confirms(e presence.Element, f Facts, ended int64) bool {
+	word := StatementOf(e)
+	return word.Gateway != "" && !word.Here() && !disproves(max(word.Heard, word.Opened), ended, f)
+}
+
+func disproves(heard, ended int64, f Facts) bool { return heard > ended-f.Grace.Milliseconds() }
