@@ -59,7 +59,7 @@ func unplugOne(w *world) {
 }
 
 func killAll(w *world) {
-	w.kill(w.members()...)
+	w.beginOutage(w.now())
 	w.dice.sleep(0.1, pick(w.dice, 3.0, 20))
 	for _, m := range shuffled(w.dice, w.members()) {
 		w.dice.sleep(0, 2)
@@ -125,9 +125,9 @@ func flap(w *world) {
 // goBackInTime stops all nodes and restores a backup. That outlasts the grace: no node could keep a device online whose
 // session began after the backup.
 func goBackInTime(w *world) {
-	backup := w.backUp()
+	saved, backup := w.now(), w.backUp()
 	w.dice.sleep(5, 40)
-	w.kill(w.members()...)
+	w.beginOutage(saved)
 	time.Sleep(w.history.grace)
 	w.dice.sleep(0, 5)
 	for i, m := range w.members() {
@@ -156,6 +156,11 @@ func killInPartition(w *world) {
 	killOne(w)
 	w.dice.sleep(0, 20)
 	w.separate(minority, false)
+}
+
+func (w *world) beginOutage(saved time.Duration) {
+	w.locked(func() { w.history.outages = append(w.history.outages, outage{w.now(), saved}) })
+	w.kill(w.members()...)
 }
 
 func (w *world) retire(m *member) {

@@ -18,6 +18,7 @@ type history struct {
 	grace      time.Duration
 	moments    []moment // one for each tick
 	departures []*departure
+	outages    []outage
 	sightings  [numPeople][numWatchers][numViews]sightings
 	audits     [numWatchers][]audit
 }
@@ -70,10 +71,20 @@ func (m *moment) hasStore(side int) bool {
 	return slices.ContainsFunc(m.nodes[:], func(n nodeState) bool { return n.serves && n.stores && n.side == side })
 }
 
+func (m *moment) hasClient() bool {
+	return slices.ContainsFunc(slices.Concat(m.devices[:], m.watchers[:]), func(c connection) bool { return c.up })
+}
+
 // canTell reports whether a watcher is connected, and its gateway reaches a node that stores users.
 func (m *moment) canTell(watcher int) bool {
 	c := m.watchers[watcher]
 	return c.up && m.hasStore(m.nodes[c.node].side)
+}
+
+// outage is a stop of all nodes.
+type outage struct {
+	began time.Duration
+	saved time.Duration // the time of the data with which they start again
 }
 
 type manner string

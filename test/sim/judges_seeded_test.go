@@ -42,6 +42,11 @@ func (s *story) leaves(at int, how manner) *story {
 	return s.during(at, 100, func(m *moment) { m.devices[0] = connection{silent: how == fallsSilent} })
 }
 
+func (s *story) outage(from, to int) *story {
+	s.outages = append(s.outages, outage{seconds(from), seconds(from)})
+	return s.during(from, to, func(m *moment) { *m = moment{} })
+}
+
 func (s *story) audited(complaint string) *story {
 	s.audits[0] = append(s.audits[0], audit{seconds(95), map[item]string{{inRoom, 0}: complaint}})
 	return s
@@ -72,6 +77,8 @@ func TestJudges(t *testing.T) {
 		"a late sign-out":                  {newStory().leaves(10, signsOut).offline(17), score{Departures: 1, Late: 1, Worst: seconds(7)}},
 		"a sign-out across a partition":    {newStory().during(5, 60, cutOff(0)).leaves(10, signsOut).offline(20), inTime},
 		"a watcher that cannot be told":    {newStory().leaves(10, closes).during(20, 60, watcherAway).offline(60), inTime},
+		"a close in an outage":             {newStory().leaves(22, closes).outage(20, 40).offline(55), score{Departures: 1, NewGraces: 1}},
+		"a close before an outage":         {newStory().leaves(18, closes).outage(20, 40).offline(55), score{Departures: 1, Late: 1, Worst: seconds(15)}},
 		"a ghost":                          {newStory().leaves(10, closes), score{Failed: 1, Departures: 1, Late: 1, Worst: seconds(75)}},
 		"a view that stays wrong":          {newStory().audited("wrong"), score{Failed: 1, StayWrong: 1}},
 		"a view that is repaired too late": {newStory().audited("wrong").audited(""), score{Failed: 1, Wrong: 1}},

@@ -127,10 +127,20 @@ func (j *judgement) departure(h *history, d *departure) {
 	for node := range dueAt {
 		dueAt[node] = h.dueAt(d, node)
 	}
+	graces := h.newGraces(d)
+	j.NewGraces += min(len(graces), 1)
 	var worst time.Duration
 	var ghost finding
 	for watcher, views := range h.sightings[d.person] {
-		overdue := func(t time.Duration) time.Duration { return t - dueAt[h.at(t + tick).watchers[watcher].node] }
+		overdue := func(t time.Duration) time.Duration {
+			due := dueAt[h.at(t + tick).watchers[watcher].node]
+			for _, begins := range graces {
+				if t >= begins-tick {
+					due = max(due, begins+h.grace)
+				}
+			}
+			return t - due
+		}
 		for v, seen := range views {
 			it, lateness := item{view(v), d.person}, time.Duration(0)
 			for t := d.at; t < min(d.until, h.end()); t += tick {
@@ -157,6 +167,28 @@ func (j *judgement) departure(h *history, d *departure) {
 		ghost.detail = fmt.Sprintf("%s at %.1f, and is shown %v too long", d.how, d.at.Seconds(), worst)
 		j.findings = append(j.findings, ghost)
 	}
+}
+
+// newGraces returns the times at which the cluster served again after an outage, with data that has the departed device as
+// here. It cannot tell that device from those that are about to reconnect, so each gets one grace from then.
+func (h *history) newGraces(d *departure) (begins []time.Duration) {
+	for _, o := range h.outages {
+		serves := o.began + tick
+		for serves < h.end() && !h.at(serves).hasClient() {
+			serves += tick
+		}
+		if serves < d.until && h.due(d) < serves+h.grace && !h.knownGone(d.person, o.saved) {
+			begins = append(begins, serves)
+		}
+	}
+	return begins
+}
+
+// knownGone reports whether the cluster must have known at t that a person's device had left.
+func (h *history) knownGone(person int, t time.Duration) bool {
+	return slices.ContainsFunc(h.departures, func(d *departure) bool {
+		return d.person == person && t < d.until && (d.heard && d.at+d.took+tick < t || h.due(d) < t)
+	})
 }
 
 // changedSides reports whether a watcher has just come from the other side of a partition. What its new side still shows

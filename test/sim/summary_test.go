@@ -37,13 +37,14 @@ type score struct {
 	FalseOfflines    int
 	ShownAgain       int
 	Departures, Late int
+	NewGraces        int // departures that were due only a grace after an outage
 	Worst            time.Duration
 }
 
 func (s score) plus(t score) score {
 	return score{
 		s.Seeds + t.Seeds, s.Failed + t.Failed, s.StayWrong + t.StayWrong, s.Wrong + t.Wrong, s.FalseOfflines + t.FalseOfflines,
-		s.ShownAgain + t.ShownAgain, s.Departures + t.Departures, s.Late + t.Late, max(s.Worst, t.Worst),
+		s.ShownAgain + t.ShownAgain, s.Departures + t.Departures, s.Late + t.Late, s.NewGraces + t.NewGraces, max(s.Worst, t.Worst),
 	}
 }
 
@@ -61,12 +62,12 @@ func (s summary) total() (all score) {
 }
 
 func (s summary) String() string {
-	const format = "%-10v %5v %7v %11v %14v %14v %12v %11v %9v %8v\n"
+	const format = "%-10v %5v %7v %11v %14v %14v %12v %11v %10v %9v %8v\n"
 	row := func(name string, r score) string {
-		return fmt.Sprintf(format, name, r.Seeds, r.Failed, r.StayWrong, r.Wrong, r.FalseOfflines, r.ShownAgain, r.Departures, r.Late,
+		return fmt.Sprintf(format, name, r.Seeds, r.Failed, r.StayWrong, r.Wrong, r.FalseOfflines, r.ShownAgain, r.Departures, r.NewGraces, r.Late,
 			fmt.Sprintf("%.1f s", r.Worst.Seconds()))
 	}
-	text := fmt.Sprintf(format, "fault", "seeds", "failed", "stay wrong", "wrong a while", "false Offline", "shown again", "departures", "over 5 s", "worst")
+	text := fmt.Sprintf(format, "fault", "seeds", "failed", "stay wrong", "wrong a while", "false Offline", "shown again", "departures", "new grace", "over 5 s", "worst")
 	for _, f := range faults {
 		if r, ok := s[f.name]; ok {
 			text += row(f.name, r)
