@@ -9,8 +9,10 @@ import (
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/interest"
 	"rollcall/actors/internal/user"
+	"rollcall/internal/base/online"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
+	"rollcall/persistence"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -179,5 +181,31 @@ func TestLostBlockIsFoundBehindLaterChanges(t *testing.T) {
 			Wait(1500 * time.Millisecond)
 		}
 		wantsRead(t, nodes[1].World, d, u)
+	})
+}
+
+// The other owner has ended the session, and answers each commit with a higher Offline while that is still in progress.
+func TestOwnerOfAContestedSessionDoesNotOutbid(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		phone, d := w.Connect(Alice, "phone"), w.Connect(Bob, "desk")
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		d.Add(Alice)
+		Wait(5 * time.Second)
+		phone.SetDeaf(true)
+		session, _ := m.Stored(Alice).Get(presence.SessionKey("phone"))
+		store := &unreliableStore{Store: m, delay: 100 * time.Millisecond}
+		w.Backing.Store = store
+		go w.MustPublish(Alice, Note("begins the first commit"))
+		for range 20 {
+			Wait(60 * time.Millisecond)
+			OwnerOf(w.System).Merged(persistence.Commit{
+				User: Alice, Elements: []presence.Element{online.End(session, time.Now().UnixMilli())},
+				State: presence.State{}.Seen(presence.Hidden), Version: versionIn(0),
+			})
+		}
+		Wait(time.Second)
+		if d.NeverSaw(presence.Offline); store.calls > 2 {
+			t.Errorf("the owner has made %d commits", store.calls)
+		}
 	})
 }
