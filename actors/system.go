@@ -79,6 +79,8 @@ type Config struct {
 	// ClockCovers reports whether Latest is not behind another node's time, by a reading that is at most maxAge old. It is
 	// nil for a node without a cluster.
 	ClockCovers func(node string, maxAge time.Duration) bool
+	// MemberAway reports whether a node that stores users is missing. It may be nil, and must not block.
+	MemberAway func() bool
 }
 
 // System is the facade for the actors of one node and the client for all actors of the cluster. Its
@@ -171,7 +173,7 @@ func (s *System) startActors(c Config) {
 	s.subscriptions = subscription.Service{Env: e, Writes: s.writes}
 	s.gateway = endpoint.NewGateway(endpoint.Config{
 		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(), Standalone: !c.Joining && c.ClockCovers == nil,
-		CompareSessions: func() { s.sessions.CompareSoon() }, ClockCovers: c.ClockCovers,
+		CompareSessions: func() { s.sessions.CompareSoon() }, ClockCovers: c.ClockCovers, MemberAway: c.MemberAway,
 	})
 	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: func() group.Limits { return group.LimitsFor(machine.Memory()) }})
 	s.owner = user.NewOwner(user.Config{
@@ -193,6 +195,7 @@ func (s *System) startActors(c Config) {
 		s.env.Tables.Restart()
 		s.sessions.CompareSoon()
 		s.interest.CompareSoon()
+		s.gateway.NoteFault()
 		e.Metrics.Stalls.Inc()
 	})
 }
@@ -218,6 +221,9 @@ func (s *System) onMembersChanged(c cluster.Change) {
 	if len(c.Gone) > 0 || len(c.New) > 0 {
 		// Registrations can be lost while the members' shard tables differ.
 		s.interest.CompareAfter(env.RegisterAgainWithin)
+	}
+	if len(c.New) > 0 { // it may be back from a partition
+		s.gateway.NoteFault()
 	}
 	s.reregister(c.Lost)
 	s.groups.Rooms().MembersChanged()

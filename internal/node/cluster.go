@@ -117,6 +117,7 @@ func (n *Node) openActors(c *Config) (err error) {
 		Self: n.self, Joining: c.Cluster != nil && len(c.Cluster.Join)+len(c.Cluster.Met) > 0, Seed: n.store.Node(),
 		Store: n.replicator, Replicator: n.replicator, Log: c.Log, Wheel: n.wheel, Now: c.Now, Registerer: n.actorMetrics, Limits: trouter.DefaultLimits,
 		Fatal: c.Fatal, Tracer: n.tracer, Revocations: n.store, Latest: n.clock.Latest, ClockCovers: n.clockCovers(c),
+		MemberAway: func() bool { return n.roster.LacksStore(n.actors.Table()) },
 	})
 	if err != nil {
 		return err

@@ -212,7 +212,7 @@ func (p *scene) fed(most time.Duration) error {
 		defer p.record.mu.Unlock()
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		missing = untold(f.entries, p.record.sights, p.policies)
+		missing = untold(f.entries, p.record.storedSights(), p.policies)
 		return few(missing)
 	})
 	f.mu.Lock()

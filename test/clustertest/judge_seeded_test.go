@@ -74,6 +74,16 @@ func TestWatcherWithAWrongFinalStateIsFound(t *testing.T) {
 	expect(t, unequal([]standing{{1, 2, item{4, calm}}}, truth, shut), "of user 2")    // older than the version that is read
 }
 
+func TestOnlyAReturningWatcherMayHaveARaisedVersion(t *testing.T) {
+	r, truth := newRecord(), map[int]item{2: {5, calm}}
+	r.beganSession(1, start)
+	raised := presence.Version(start.UnixMilli()<<16 + 1<<15 + 1)
+	expect(t, unequal(r.lowered([]standing{{1, 2, item{raised, calm}}}, truth), truth, nil))
+	for _, s := range []standing{{3, 2, item{raised, calm}}, {1, 2, item{raised, onPhone}}, {1, 2, item{raised + 60_000<<16, calm}}} {
+		expect(t, unequal(r.lowered([]standing{s}, truth), truth, nil), "of user 2")
+	}
+}
+
 func TestLostPublishIsFound(t *testing.T) {
 	nobody := func(ack) bool { return false }
 	acks := []ack{

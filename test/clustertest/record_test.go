@@ -45,10 +45,11 @@ type record struct {
 	refusals map[string]int      // publishes that had to be made again, by reason
 	moved    map[int][]time.Time // when a user's connections ended
 	faults   int
+	returns  map[int][]time.Time // when a user's sessions began, except the first
 }
 
 func newRecord() *record {
-	return &record{refusals: map[string]int{}, moved: map[int][]time.Time{}}
+	return &record{refusals: map[string]int{}, moved: map[int][]time.Time{}, returns: map[int][]time.Time{}}
 }
 
 func (r *record) acked(a ack) {
@@ -84,6 +85,39 @@ func (r *record) reconnected(user int, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.moved[user] = append(r.moved[user], at)
+}
+
+// beganSession records a connection that has not resumed a session.
+func (r *record) beganSession(user int, at time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.returns[user] = append(r.returns[user], at)
+}
+
+// raised reports whether a version may be one with which a gateway has begun a returning watcher's session. Those count
+// up from the middle of a millisecond. The caller holds r.mu.
+func (r *record) raised(watcher int, v presence.Version) bool {
+	const repeatedWithin, mostStates = 10 * time.Second, 1000
+	return uint16(v)-1<<15 < mostStates && slices.ContainsFunc(r.returns[watcher], func(at time.Time) bool {
+		after := time.UnixMilli(v.Millis()).Sub(at)
+		return after > -presence.MaxAhead && after < repeatedWithin+presence.MaxAhead
+	})
+}
+
+// storedSights returns the sights whose versions are not raised. The caller holds r.mu.
+func (r *record) storedSights() []sight {
+	return slices.DeleteFunc(slices.Clone(r.sights), func(s sight) bool { return r.raised(s.watcher, s.version) })
+}
+
+// lowered gives the standings that are raised above a read its version, so that only their states count. The caller holds
+// r.mu.
+func (r *record) lowered(have []standing, truth map[int]item) []standing {
+	for i, s := range have {
+		if r.raised(s.watcher, s.has.version) {
+			have[i].has.version = min(s.has.version, truth[s.user].version)
+		}
+	}
+	return have
 }
 
 // movedBetween reports whether a user lost a connection in that period or just before. The caller holds r.mu.

@@ -129,7 +129,7 @@ func (s *soak) feedHasAll() error {
 	defer s.record.mu.Unlock()
 	s.feed.mu.Lock()
 	defer s.feed.mu.Unlock()
-	if len(untold(s.feed.entries, s.record.sights, s.policies)) > 0 {
+	if len(untold(s.feed.entries, s.record.storedSights(), s.policies)) > 0 {
 		return errors.New("the feed has not caught up")
 	}
 	return nil

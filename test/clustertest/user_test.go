@@ -95,6 +95,9 @@ func (u *user) onState(s client.State) {
 	defer u.mu.Unlock()
 	switch {
 	case s.Status == client.Connected:
+		if u.gateway != "" && !s.Resumed {
+			u.crowd.record.beganSession(u.number, s.Since)
+		}
 		u.gateway = u.crowd.cluster.nameOf(s.Server)
 	case s.Status == client.Waiting && !u.gone:
 		u.crowd.record.reconnected(u.number, s.Since)

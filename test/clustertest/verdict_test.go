@@ -187,7 +187,7 @@ func (p *scene) equal() error {
 	defer p.record.mu.Unlock()
 	missing := lost(p.record.acks, truth, p.excused)
 	p.figures.lost = len(missing)
-	return errors.Join(few(missing), few(unequal(have, truth, p.policies)))
+	return errors.Join(few(missing), few(unequal(p.record.lowered(have, truth), truth, p.policies)))
 }
 
 // excused returns the publishes that may rightly be missing: those of users who have had no device since; those without

@@ -410,7 +410,7 @@ func (e *endpoint) arm(now time.Time) {
 	if at := e.session.stateAt; at != 0 && at < next.UnixMilli() {
 		next = time.UnixMilli(at)
 	}
-	if e.origin.repeat && e.repeatAt(now).Before(next) {
+	if e.origin.repeatAt != 0 && e.repeatAt(now).Before(next) {
 		next = e.repeatAt(now)
 	}
 	if next.Before(now) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -34,6 +35,7 @@ type Config struct {
 
 	CompareSessions func()                                       // asks for a comparison of SessionSums with the owners; it must not block
 	ClockCovers     func(node string, maxAge time.Duration) bool // see actors.Config; may be nil
+	MemberAway      func() bool                                  // likewise
 }
 
 // Gateway is this node in its role as the host of endpoints. Its methods are safe for concurrent use. The methods of
@@ -51,11 +53,14 @@ type Gateway struct {
 	pacer      registrationPacer
 
 	sessionSums interest.Sums
+	startedAt   time.Time
+	faultAt     atomic.Int64 // see NoteFault; the cluster's time in unix ms
 }
 
 // NewGateway starts a Gateway and registers its handlers with the node.
 func NewGateway(c Config) *Gateway {
-	g := &Gateway{Config: c}
+	g := &Gateway{Config: c, startedAt: c.Now()}
+	g.NoteFault() // nothing is known about earlier times
 	g.endpoints = endpoints{
 		byKey: map[EndpointKey]*endpoint{}, byURL: map[secret]*endpoint{}, perUser: map[presence.UserID][]*endpoint{},
 		byNumber: numbered{all: map[uint32]*endpoint{}},
@@ -97,6 +102,9 @@ func (g *Gateway) ReleaseWaiters() {
 
 // Reregister makes the endpoints register again with the users of the shards.
 func (g *Gateway) Reregister(shards shard.Set) {
+	if shards.Len() > 0 {
+		g.NoteFault()
+	}
 	g.Observer.lose(&shards)
 	g.reregister.add(shards)
 }

@@ -98,7 +98,11 @@ func (u *user) follow(c persistence.Commit, now time.Time) (announce bool) {
 	state, _ := r.aggregateAfter(now, c.State)
 	if state.Visible(c.State) {
 		// The local record yields a visibly different state than the other owner's, so that owner's version is not
-		// adopted. The caller goes on to commit and announce any change of the local state.
+		// adopted. The caller goes on to commit and announce any change of the local state. A client may have brought the
+		// other state along, so it is outbid, but only if it is too old to be the answer to a commit of this owner.
+		if !now.Before(r.expectedBy(c.Version, now)) {
+			u.watchers.owe(c.Version)
+		}
 		return false
 	}
 	r.state, r.version = c.State, c.Version

@@ -209,3 +209,56 @@ func TestOwnerOfAContestedSessionDoesNotOutbid(t *testing.T) {
 		}
 	})
 }
+
+// Bob's session begins at n2, and he comes to n1.
+func TestFirstStateHasTheStoredVersionUnlessAFaultMayHideIt(t *testing.T) {
+	restart := func(n *Network, ids ...string) {
+		n.KillNode("n1")
+		n.KillNode("n2")
+		for _, id := range ids {
+			n.Nodes[id].Self.Incarnation = uint64(time.Now().UnixMilli())
+			n.Restart(id, 0)
+		}
+		n.Members(ids...)
+	}
+	for name, c := range map[string]struct {
+		fault        func(*Network)
+		away, raised bool
+	}{
+		"no fault":                {fault: func(*Network) {}},
+		"messages were lost":      {fault: func(n *Network) { n.Nodes["n1"].Cluster().Lost("n2") }, raised: true},
+		"all nodes are back":      {fault: func(n *Network) { restart(n, "n1", "n2") }},
+		"his node is not back":    {fault: func(n *Network) { restart(n, "n1") }, raised: true},
+		"a third one is not back": {fault: func(n *Network) { restart(n, "n1", "n2") }, away: true, raised: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			InNetwork(t, func(t *testing.T, n *Network) {
+				left := n.Start(2)[1]
+				stored := left.MustPublish(Alice, left.Busy()).Version
+				Wait(5 * time.Second)
+				session := left.Connect(Bob, "desk").Welcomed().Session
+				Wait(time.Second)
+				c.fault(n)
+				Wait(time.Second)
+				g := GatewayOf(n.Nodes["n1"].System)
+				g.ClockCovers, g.MemberAway = func(string, time.Duration) bool { return true }, func() bool { return c.away }
+				d := returnWith(n.Nodes["n1"].World, session, 1)
+				Wait(15 * time.Second)
+				if _, got := d.Get(Alice); got < stored || (got > stored) != c.raised {
+					t.Errorf("got version %v, and %v is stored", got, stored)
+				}
+			})
+		})
+	}
+}
+
+// A node comes back with the state that it has shown a client, and that loses the merge.
+func TestOldStateOfAnotherOwnerIsOutbid(t *testing.T) {
+	withLateCommit(t, false, func(s *lateCommit) {
+		d := returnWith(s.World, "", s.commit.Version)
+		Wait(time.Minute)
+		s.commit.Elements = nil
+		OwnerOf(s.System).Merged(s.commit)
+		d.Wants(Alice, presence.Away, presence.ActAway)
+	})
+}
