@@ -85,6 +85,8 @@ func (u *user) follow(c persistence.Commit, now time.Time) (announce bool) {
 		case f.state.Visible(c.State) && u.sessions.contested():
 			// The states will differ until the device has answered. Outbidding now would make the other owner do the same.
 			u.watchers.owe(c.Version)
+		case f.state.Visible(c.State) && f.announceAlways:
+			// This owner outbids only once. The other will commit again when it has the same elements.
 		case f.state.Visible(c.State):
 			u.commit(&pendingCommit{announceAlways: true})
 			// The two states differ, so announce this node's state again, with a version above the other owner's.
