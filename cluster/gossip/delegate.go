@@ -92,6 +92,7 @@ func (d delegate) admit(n *memberlist.Node) (m topology.Member, err error) {
 	// The updates of a listed node are accepted, or it would stay in the list with its previous badge.
 	if refuse := d.g.config.Refuse; refuse != nil && running && !d.g.roster.listed(n.Name) {
 		if err := refuse(m, n.Address()); err != nil {
+			d.g.strangers.add(netip.AddrPortFrom(ip.Unmap(), n.Port))
 			return m, fmt.Errorf("%w: %w", errStranger, err)
 		}
 	}

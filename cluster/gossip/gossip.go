@@ -72,6 +72,7 @@ type Gossip struct {
 	list     *memberlist.Memberlist
 
 	expect      atomic.Int64 // the number of live members that Ready requires
+	strangers   strangers
 	joined      atomic.Bool
 	forgot      atomic.Bool                      // an operator has made this node forget a member
 	lastJoin    atomic.Pointer[string]           // the error of the last search for members; nil after a success
@@ -307,6 +308,7 @@ func (g *Gossip) tell() {
 				return
 			}
 		}
+		g.revisitStrangers()
 	}
 }
 

@@ -80,7 +80,7 @@ func (u *user) onInquiryDone(q *inquiry) {
 		case online.Ends(*e, s.facts(*e), asked.Inquiry):
 			s.end(e, now)
 			ended = append(ended, *e)
-		case heldBack(e):
+		case heldBack(e) && s.facts(*e).GatewayLost <= asked.Began-online.AnswerTime.Milliseconds(): // or it may be about to return
 			e.Expires = unending
 		}
 	}
