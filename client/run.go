@@ -65,8 +65,8 @@ func (c *Client) run() {
 			c.end(err)
 			return
 		}
-		if e.fresh {
-			c.session.id = ""
+		if e.fresh && c.session.id != "" {
+			c.session.id = "ended" // no node resumes it, but each knows by it that the client has states
 		}
 		c.pause(c.route(e, h, tries), err, refusals)
 		tries++

@@ -80,6 +80,7 @@ export class Client extends Raw {
   #tabs?: Tabs;
   #signingOut?: true;
   #asleep = false;
+  #heardHub = false;
   #tokenDue: boolean | string = false; // set by `tokenChanged`; then the token, until the hub has confirmed it
   #state: State = { status: 'connecting' };
   #memory: Memory = { usedAt: Date.now() }; // opening a page counts as user activity
@@ -309,7 +310,7 @@ export class Client extends Raw {
       servers: this.#servers, tokens: this.#tokens, clock: this.#clock, endpoint: id, another, device,
       WebSocket: (this.#o.WebSocket ?? globalThis.WebSocket) as typeof WebSocket,
     };
-    const lead = (tell: (news: News) => void) => new Hub(options, this.#memory, (news) => {
+    const lead = (tell: (news: News) => void) => new Hub({ ...options, takesOver: this.#heardHub }, this.#memory, (news) => {
       const fault = news.tell === 'state' && this.#ownFault(news.state);
       if (fault) return this.#end(fault); // only this tab ends; the others continue with their own tokens
       if (provisional && news.tell === 'state' && news.state.status === 'connected') {
@@ -454,6 +455,7 @@ export class Client extends Raw {
         if (!this.#tokenDue) this.#tokens.adopt(news.token);
         break;
       case 'device':
+        this.#heardHub = true;
         if (news.tab) this.#memory.device = news.memory.device; // a new tab keeps its own time of use
         else this.#memory = news.memory;
         break;

@@ -26,6 +26,7 @@ const GONE = 120_000; // ms of silence after which the connection is dropped wit
 const SETTLED = 10_000; // ms after which a connection counts as stable
 const GRACE = 10_000; // ms for which the node keeps the device's session after a lost connection, less a safety margin
 const RENEW_AGAIN = 10_000; // ms between attempts to renew a token
+const ENDED = 'ended'; // names a session that cannot be resumed, so that the node knows that the client has states
 const MAX_REFUSALS = 3;
 const WRITES = ['publish', 'watch', 'unwatch', 'bye']; // frames that carry the time at which they were sent
 const REPLIES = ['welcome', 'done', 'error', 'pong']; // frames that prove that the node receives the client's frames
@@ -38,6 +39,8 @@ export interface StreamOptions {
   endpoint: string;
   /** Generates a new endpoint id if the current one is taken. Undefined if the app chose the id. */
   another?: () => string;
+  /** The tabs may have states from an earlier connection. */
+  takesOver?: boolean;
   device: DeviceKind;
   WebSocket: typeof WebSocket;
   /** Returns the ms since the user last used this device. */
@@ -226,7 +229,8 @@ export class Stream {
 
   #hello(token: string): void {
     const { endpoint, device } = this.#o;
-    const resume = this.#session ? { session: this.#session, ack: this.#receiver.seq } : {};
+    const session = this.#session || (this.#o.takesOver && ENDED);
+    const resume = session ? { session, ack: this.#receiver.seq } : {};
     this.#token = token;
     this.#expiring = false;
     this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, unstoredList: true, ...resume });
@@ -420,7 +424,7 @@ export class Stream {
     const retryAfterMs = this.#refusal?.retryAfterMs;
     const message = name === reason && refusal ? refusal.message : reason ? `${why} (${reason})` : why;
     const err = new PresenceError({ code: name, message, retryAfterMs }, code);
-    if (fresh) this.#session = '';
+    if (fresh) this.#session &&= ENDED;
     if (code === 4401) this.#o.tokens.spend();
     if (name === 'token_invalid' && this.state.status === 'connected') this.#tries = 0; // a withdrawal is no failed attempt
     if (code === 4401 && this.#o.tokens.stale(err)) return this.#later(err);
@@ -429,7 +433,7 @@ export class Stream {
       // A copied browser profile has the same endpoint id. The newer connection keeps it, and this one switches to a
       // new id.
       this.#o.endpoint = this.#o.another();
-      this.#session = '';
+      this.#session &&= ENDED;
       return this.#countRefusal(err);
     }
     if (end === 'now') return this.stop(err);

@@ -45,8 +45,11 @@ test('one tab connects for all, and another goes on at once when it is closed or
   const [alice] = await bob.read([ids.alice]);
   assert.deepEqual([alice.note.content, alice.availability], ['from a tab without a connection', 'Available']);
 
+  const sent = [];
+  tabs.forEach((tab) => tab.on('websocket', (socket) => socket.on('framesent', ({ payload }) => sent.push(JSON.parse(payload)))));
   await tabs.shift().close();
-  await until(() => tabs.some(({ sockets }) => sockets));
+  await until(() => sent.length);
+  assert.ok(sent[0].session, 'the hello says that the tabs have states');
   await show('Presenting');
   for (const tab of tabs) await until(async () => (await last(tab)) === 'Presenting');
 
