@@ -50,6 +50,8 @@ export interface Memory {
 }
 
 export interface HubOptions {
+  /** Another hub has served this tab before. */
+  takesOver?: boolean;
   /** Each connection begins at its present address. */
   servers: Servers;
   tokens: Tokens;
