@@ -25,6 +25,8 @@ const (
 	// holdTime is how long a flapping member stays in the member list after it is declared dead, so that shards are not
 	// copied every time its connection breaks briefly. A longer outage is no sign of flapping.
 	holdTime = 15 * time.Second
+	// firstHold replaces holdTime for a member that has returned only once, which may have been a single partition.
+	firstHold = 3 * time.Second
 	// A member declared dead stays listed for up to doubtTime while its data port answers, checked every askEvery.
 	doubtTime = time.Minute
 	askEvery  = 50 * time.Millisecond
@@ -72,7 +74,8 @@ type record struct {
 	Peer
 	meta          []byte // the member's last encoded description
 	history       flapping.History
-	flappingUntil time.Time // if the member dies before this time, it stays in the member list for holdTime
+	flappingUntil time.Time // if the member dies before this time, it stays in the member list for hold
+	hold          time.Duration
 
 	streamed int // consecutive probes that the member answered only over TCP
 
@@ -83,7 +86,19 @@ type record struct {
 // fail records that the member missed a probe. If that happens often, it counts as flapping for flapping.Window.
 func (p *record) fail(now time.Time) {
 	if p.history.Fail(now); p.history.Flaps(now) {
-		p.flappingUntil = now.Add(flapping.Window)
+		p.flappingUntil, p.hold = now.Add(flapping.Window), holdTime
+	}
+}
+
+// revive records that the member is back after it was declared dead.
+func (p *record) revive(now time.Time) {
+	switch {
+	case now.Sub(p.Since) >= holdTime:
+		p.flappingUntil, p.history = time.Time{}, flapping.History{}
+	case now.Before(p.flappingUntil):
+		p.flappingUntil, p.hold = now.Add(flapping.Window), holdTime
+	default:
+		p.flappingUntil, p.hold = now.Add(flapping.Window), firstHold
 	}
 }
 
@@ -93,7 +108,7 @@ func (p *record) heldFor(now time.Time) time.Duration {
 	if p.State != Dead || !p.Since.Before(p.flappingUntil) {
 		return 0
 	}
-	return max(holdTime-now.Sub(p.Since), 0)
+	return max(p.hold-now.Sub(p.Since), 0)
 }
 
 // update applies f to this member's own description. If the result is invalid, it changes nothing and returns an error.
@@ -157,8 +172,8 @@ func (r *roster) seen(m topology.Member, gossip string, meta []byte) {
 		r.peers[m.Name()] = p
 	}
 	if !p.live() {
-		if p.State == Dead && r.now().Sub(p.Since) < holdTime {
-			p.flappingUntil = r.now().Add(flapping.Window)
+		if p.State == Dead {
+			p.revive(r.now())
 		}
 		p.State, p.Since = Alive, r.now()
 	}

@@ -99,17 +99,25 @@ func TestSimulatedSplit(t *testing.T) {
 	}
 }
 
-// A long outage is no sign of flapping, so it does not delay the report of a later death.
-func TestSimulatedDeathAfterASplit(t *testing.T) {
-	simulate(t, seedsOf(1), 3, func(w *world) {
-		w.until(5*time.Second, ids(0, 3)...)
-		for _, whole := range []bool{false, true} {
-			w.wires.split(w.wiresOf(0, 2), w.wiresOf(2, 3), false, whole)
-			time.Sleep(2 * holdTime)
-		}
-		w.kill(w.node(2))
-		w.until(4*time.Second, ids(0, 2)...)
-	})
+// One short outage, or several long ones, must not delay the report of a later death by holdTime.
+func TestSimulatedDeathAfterSplits(t *testing.T) {
+	for _, c := range []struct {
+		splits int
+		apart  time.Duration
+		held   bool
+	}{{1, holdTime / 2, false}, {2, 2 * holdTime, false}, {2, holdTime / 2, true}} {
+		simulate(t, seedsOf(1), 3, func(w *world) {
+			w.until(5*time.Second, ids(0, 3)...)
+			for i := range 2 * c.splits {
+				w.wires.split(w.wiresOf(0, 2), w.wiresOf(2, 3), false, i%2 == 1)
+				time.Sleep(c.apart)
+			}
+			w.kill(w.node(2))
+			if _, last := w.until(2*holdTime, ids(0, 2)...); last > 6*time.Second != c.held {
+				w.Errorf("%+v: dropped after %v", c, last)
+			}
+		})
+	}
 }
 
 func TestSimulatedRestartDuringASplit(t *testing.T) {
