@@ -747,10 +747,11 @@ func (x *Subscribe) GetPeek() bool {
 type Subscribed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Status                `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
-	Targets       []*UserRun             `protobuf:"bytes,2,rep,name=targets,proto3" json:"targets,omitempty"`  // the whole list as it is stored now
-	Refused       []*UserRun             `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"`  // users that were not added because the list is full
-	Session       bool                   `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"` // the endpoint has a live session, which its gateway keeps alive
-	Stale         bool                   `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`     // the list's lease is due for renewal
+	Targets       []*UserRun             `protobuf:"bytes,2,rep,name=targets,proto3" json:"targets,omitempty"`                             // the whole list as it is stored now
+	Refused       []*UserRun             `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"`                             // users that were not added because the list is full
+	Session       bool                   `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`                            // the endpoint has a live session, which its gateway keeps alive
+	Stale         bool                   `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`                                // the list's lease is due for renewal
+	AsleepUntil   int64                  `protobuf:"varint,6,opt,name=asleep_until,json=asleepUntil,proto3" json:"asleep_until,omitempty"` // when the session of a sleeping device ends, in Unix ms of the cluster's clock; otherwise 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -818,6 +819,13 @@ func (x *Subscribed) GetStale() bool {
 		return x.Stale
 	}
 	return false
+}
+
+func (x *Subscribed) GetAsleepUntil() int64 {
+	if x != nil {
+		return x.AsleepUntil
+	}
+	return 0
 }
 
 // KeepSubscription stores a webhook subscription. It is sent to the actor of the subscription's creator.
@@ -3948,14 +3956,15 @@ const file_node_proto_rawDesc = "" +
 	"\x05write\x18\b \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12!\n" +
 	"\fwithout_list\x18\t \x01(\bR\vwithoutList\x12\x12\n" +
 	"\x04peek\x18\n" +
-	" \x01(\bR\x04peek\"\xc7\x01\n" +
+	" \x01(\bR\x04peek\"\xea\x01\n" +
 	"\n" +
 	"Subscribed\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12.\n" +
 	"\atargets\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\atargets\x12.\n" +
 	"\arefused\x18\x03 \x03(\v2\x14.rollcall.v1.UserRunR\arefused\x12\x18\n" +
 	"\asession\x18\x04 \x01(\bR\asession\x12\x14\n" +
-	"\x05stale\x18\x05 \x01(\bR\x05stale\"q\n" +
+	"\x05stale\x18\x05 \x01(\bR\x05stale\x12!\n" +
+	"\fasleep_until\x18\x06 \x01(\x03R\vasleepUntil\"q\n" +
 	"\x10KeepSubscription\x12.\n" +
 	"\aelement\x18\x01 \x01(\v2\x14.rollcall.v1.ElementR\aelement\x12-\n" +
 	"\x05write\x18\x02 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xfb\x01\n" +

@@ -698,6 +698,11 @@ func (m *Subscribed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AsleepUntil != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AsleepUntil))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Stale {
 		i--
 		if m.Stale {
@@ -3933,6 +3938,9 @@ func (m *Subscribed) SizeVT() (n int) {
 	if m.Stale {
 		n += 2
 	}
+	if m.AsleepUntil != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.AsleepUntil))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -6821,6 +6829,25 @@ func (m *Subscribed) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Stale = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field AsleepUntil", wireType)
+			}
+			m.AsleepUntil = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.AsleepUntil |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -120,6 +120,7 @@ func (c *connection) onSleep(m sleep) {
 
 // wake records that the device does not sleep.
 func (c *connection) wake(now time.Time) {
+	c.endpoint.session.sleepEnd = 0
 	if !c.sleptAt.IsZero() {
 		c.sleptAt = time.Time{}
 		c.reportAbsence(now)

@@ -99,6 +99,7 @@ func (ws *endpointWatches) onList(m listAnswer) {
 		ws.reply(m.watch, Answer{Watching: len(targets), Refused: ws.names(refused), OfWatch: true})
 	}
 	if m.watch == nil && m.answer.Session {
+		e.session.continueSleep(m.answer.AsleepUntil)
 		e.session.inherit()
 	}
 	if !m.withoutList && !ws.unstored {

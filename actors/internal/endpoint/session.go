@@ -25,6 +25,7 @@ type deviceSession struct {
 	last      *publishedSession // the latest change of the session; nil if this endpoint knows none
 	lastUsed  atomic.Int64      // when the device was last used, in unix ms; 0 if unknown
 	keptUntil int64             // when a session that was published without a connection ends, in unix ms; or 0
+	sleepEnd  int64             // see continueSleep
 	stateAt   int64             // when the statement must be sent, in unix ms; or 0
 	statement atomic.Pointer[presence.Statement]
 	counted   *presence.Statement // the one that is in the gateway's checksum, or nil

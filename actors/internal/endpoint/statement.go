@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -56,6 +57,8 @@ func (d *deviceSession) revise() bool {
 		d.keptUntil = 0
 	case !c.absent() && c.sentAway && !e.ended && rest > time.Millisecond:
 		d.stateAfter(rest)
+	case d.sleepEnd != 0 && !c.sleptAt.IsZero() && c.sleptAt.Sub(time.UnixMilli(c.attachedAt)) < online.AnswerTime:
+		w.Until = d.sleepEnd
 	case old.Until != 0 && d.keptUntil <= old.Until:
 		return false // the first departure counts
 	default:
@@ -143,6 +146,14 @@ func (d *deviceSession) onStated(m stated) {
 		d.retryStatement()
 	default:
 		d.failures = 0
+	}
+}
+
+// continueSleep records the deadline of the sleep that the device began on an earlier connection, or 0. A client that
+// reconnects in its sleep says at once that it sleeps, and that must not begin another grace.
+func (d *deviceSession) continueSleep(until int64) {
+	if d.lastUsed.Load() < d.endpoint.client.attachedAt {
+		d.sleepEnd = cmp.Or(d.sleepEnd, until)
 	}
 }
 

@@ -78,6 +78,17 @@ func TestSilentDeviceGetsAShortGraceToo(t *testing.T) {
 	})
 }
 
+func TestDeviceThatReconnectsInItsSleepGetsNoSecondGrace(t *testing.T) {
+	for _, gateway := range []int{0, 2} {
+		whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+			testkit.Must(t, s.device.Link.Sleep(true))
+			Wait(10 * time.Second)
+			testkit.Must(t, s.nodes[gateway].Connect(s.user, "desk").Link.Sleep(true))
+			s.endsAfter(defaultGrace - 10*time.Second)
+		})
+	}
+}
+
 func TestLostDepartureIsRepeated(t *testing.T) {
 	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
 		s.lose("Publish", "InterestDigest")

@@ -74,3 +74,12 @@ func (s *sessions) adoptLoss(e presence.Element, endings []*messages.Ending, now
 		}
 	}
 }
+
+// asleepUntil returns when the session of a sleeping device ends, or 0 if it does not sleep.
+func (r *record) asleepUntil(endpoint string) int64 {
+	e, _ := r.Get(presence.SessionKey(endpoint))
+	if word := online.StatementOf(e); endcause.Cause(word.Cause) == endcause.Asleep {
+		return word.Until
+	}
+	return 0
+}

@@ -29,6 +29,7 @@ type askedSession struct {
 	online.Inquiry
 	key       presence.Key
 	contested bool
+	reached   bool // its own gateway is among those that were asked
 	answers   []*messages.SessionAnswer
 }
 
@@ -80,7 +81,7 @@ func (u *user) onInquiryDone(q *inquiry) {
 		case online.Ends(*e, s.facts(*e), asked.Inquiry):
 			s.end(e, now)
 			ended = append(ended, *e)
-		case heldBack(e) && s.facts(*e).GatewayLost <= asked.Began-online.AnswerTime.Milliseconds(): // or it may be about to return
+		case heldBack(e) && (asked.reached || online.LongLost(s.facts(*e), asked.Inquiry)):
 			e.Expires = unending
 		}
 	}
@@ -136,6 +137,9 @@ func (all *inquiries) send(users []*inquiry) {
 		}
 	}
 	round.unanswered = len(names)
+	for _, s := range round.sessions {
+		s.reached = slices.Contains(names, s.About.Gateway)
+	}
 	for _, name := range names {
 		node.AskNode(topology.NodeOf(name), m, online.AnswerTime, func(answer any, _ error) {
 			report, _ := answer.(*messages.SessionReport)

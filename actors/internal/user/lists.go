@@ -83,7 +83,7 @@ func (l *watchLists) onRequest(ctx actor.Context, msg any, sender *actor.PID) {
 	if m, ok := msg.(*messages.Subscribe); ok {
 		l.devices.onAttached(m)
 		if m.WithoutList {
-			reply(ctx, sender, &messages.Subscribed{Session: l.record.Has(presence.SessionKey(m.Endpoint))})
+			reply(ctx, sender, &messages.Subscribed{Session: l.record.Has(presence.SessionKey(m.Endpoint)), AsleepUntil: l.record.asleepUntil(m.Endpoint)})
 			return
 		}
 		c = listChange{endpoint: m.Endpoint, req: m, sender: sender}
@@ -146,6 +146,7 @@ func (l *watchLists) changedList(s *listChange, stored presence.Element, old []p
 	}
 	s.answer = &messages.Subscribed{
 		Targets: messages.FromUsers(targets), Refused: messages.FromUsers(refused), Session: l.record.Has(presence.SessionKey(m.Endpoint)),
+		AsleepUntil: l.record.asleepUntil(m.Endpoint),
 	}
 	marker, _ := l.record.Get(presence.ErasedKey)
 	switch fresh := stored.Expires-now.UnixMilli() > renewWatch.Milliseconds(); {

@@ -179,7 +179,7 @@ func (s *sessions) merge(shown, other presence.Element) (_ presence.Element, cor
 // whether the session has changed.
 func (s *sessions) onHello(m *messages.Subscribe, now time.Time) bool {
 	e := s.of(presence.SessionKey(m.Endpoint))
-	if e == nil || m.Gateway == "" || m.End || s.record.env.UsesLeases() {
+	if e == nil || m.Gateway == "" || m.End || s.record.env.UsesLeases() || s.record.asleepUntil(m.Endpoint) != 0 {
 		return false
 	}
 	word := presence.Statement{Gateway: m.Gateway, Opened: m.Attached}

@@ -114,6 +114,11 @@ func Ends(e presence.Element, f Facts, q Inquiry) bool {
 	return deadline != 0 && deadline <= q.Began || word.Here() && q.Denied && word == q.About
 }
 
+// LongLost reports whether a session's gateway was lost well before an inquiry. One that was heard since may be returning.
+func LongLost(f Facts, q Inquiry) bool {
+	return f.GatewayLost != 0 && f.GatewayLost <= q.Began-AnswerTime.Milliseconds()
+}
+
 // guess is the node in the stamp of an owner's end of a session. It wins a tie with any real node.
 const guess = math.MaxUint64
 
