@@ -7,8 +7,10 @@ import (
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
+	"rollcall/internal/base/online"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
+	"rollcall/persistence"
 	"rollcall/presence"
 )
 
@@ -206,5 +208,54 @@ func TestLastSignOfLifeDecidesBetweenTwoSides(t *testing.T) {
 			Wait(10 * time.Second)
 			near.NeverSaw(presence.Offline)
 		})
+	})
+}
+
+func TestEndOfAPartitionDoesNotRevealAHiddenDevice(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		s.nodes[0].MustPublish(s.user, Put(presence.PreferredKey, presence.Preferred{Availability: presence.Offline, Activity: presence.ActOffWork}, time.Now().Add(time.Hour)))
+		s.nodes[2].Connect(Carol, "laptop").Add(s.user)
+		Wait(5 * time.Second)
+		_, before := s.watcher.Get(s.user)
+		s.Cut(s.nodes)
+		Wait(30 * time.Second)
+		s.Mend(s.nodes)
+		if _, after := s.watcher.Get(s.user); after != before {
+			t.Errorf("the version has changed from %v to %v", before, after)
+		}
+	})
+}
+
+// endElsewhere merges the commit of another owner that has ended the session six seconds ago.
+func (s held) endElsewhere() {
+	at := time.Now().Add(-6 * time.Second)
+	version := new(presence.Clock).Next(at)
+	end := online.End(presence.Element{Key: presence.SessionKey("desk"), Stamp: presence.Stamp{Version: version}}, time.Now().Add(defaultGrace).UnixMilli())
+	OwnerOf(s.nodes[1].System).Merged(persistence.Commit{User: s.user, Elements: []presence.Element{end}, State: presence.State{}.Seen(presence.Hidden), Version: version})
+}
+
+// A socket waits only for the answer to its last ping.
+func TestSlowDeviceIsPingedOnceForAContest(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		slow := lateAnswer{s.device, make(chan func(), 100)}
+		_, err := s.nodes[0].Attach(t.Context(), actors.Attach{Key: s.device.Key, Conn: slow})
+		testkit.Must(t, err)
+		Wait(time.Second)
+		s.endElsewhere()
+		if Wait(5 * time.Second); len(slow.arrive) != 1 {
+			t.Errorf("%d pings were sent", len(slow.arrive))
+		}
+	})
+}
+
+func TestDepartureOfAContestedDeviceIsNotAnnouncedAsItsReturn(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+		s.device.SetDeaf(true)
+		s.endElsewhere()
+		Wait(100 * time.Millisecond)
+		s.device.Link.Closed()
+		Wait(2 * time.Second)
+		s.watcher.NeverSaw(presence.Busy)
+		s.watcher.Wants(s.user, presence.Offline, presence.ActOffline)
 	})
 }

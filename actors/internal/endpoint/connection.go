@@ -72,7 +72,7 @@ func (e *endpoint) onAttach(m *attach) {
 	e.openedAt.Store(e.client.openedAt)
 	e.connected.Store(true)
 	e.client.checkAt = now.Add(e.client.firstBeat())
-	if e.session.sleepEnd = 0; !e.client.sleptAt.IsZero() {
+	if e.session.sleepEnd, e.session.provingAt = 0, 0; !e.client.sleptAt.IsZero() {
 		e.session.continueSleep(e.session.word().Until)
 	}
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}

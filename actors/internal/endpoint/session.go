@@ -26,6 +26,7 @@ type deviceSession struct {
 	lastUsed  atomic.Int64      // when the device was last used, in unix ms; 0 if unknown
 	keptUntil int64             // when a session that was published without a connection ends, in unix ms; or 0
 	sleepEnd  int64             // see continueSleep
+	provingAt int64             // when prove sent a ping that is not answered yet, in unix ms; or 0
 	stateAt   int64             // when the statement must be sent, in unix ms; or 0
 	statement atomic.Pointer[presence.Statement]
 	counted   *presence.Statement // the one that is in the gateway's checksum, or nil
@@ -208,9 +209,10 @@ func (d *deviceSession) onPublishAnswer(m publishAnswer) {
 // prove that: after a pause or a partition, it may come from a client that has long since left or moved.
 func (d *deviceSession) prove() {
 	e := d.endpoint
-	if !d.repeatable() {
+	if !d.repeatable() || e.gw.Now().Sub(time.UnixMilli(d.provingAt)) < pongTimeout { // a new ping would void the answer to the last
 		return
 	}
+	d.provingAt = e.gw.Now().UnixMilli()
 	m := stillThere{e.client.epoch, e.gw.Writes.Own()}
 	if c, ok := e.client.conn.(interface{ RoundTrip(done func()) }); ok {
 		if now := e.gw.Now(); now.Sub(e.client.conn.LastHeard()) >= SilentCheckEvery { // or the answer might not change that time
@@ -237,7 +239,7 @@ type stillThere struct {
 // newer session, since the client may have moved to another gateway unnoticed.
 func (d *deviceSession) republish(answer stillThere) {
 	e := d.endpoint
-	if !e.client.isCurrent(answer.epoch) || !d.repeatable() {
+	if d.provingAt = 0; !e.client.isCurrent(answer.epoch) || !d.repeatable() {
 		return
 	}
 	m, now := d.last.Mutation, e.gw.Now()

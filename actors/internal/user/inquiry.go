@@ -86,7 +86,7 @@ func (u *user) onInquiryDone(q *inquiry) {
 		}
 	}
 	if len(ended) > 0 {
-		u.commit(&pendingCommit{elements: ended, byTime: true, announceAlways: contested})
+		u.commit(&pendingCommit{elements: ended, byTime: true, outbids: contested})
 	}
 	if s.quietTo = 0; s.contested() {
 		s.quietTo = now.Add(online.RetryTime).UnixMilli()

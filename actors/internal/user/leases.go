@@ -56,9 +56,10 @@ func (s *sessions) adoptedLease(e presence.Element, now time.Time) presence.Elem
 	return s.lease(e, presence.Statement{Until: e.Expires}, now)
 }
 
-// endedLease gives a tombstone the stamp by which an earlier release tells an owner's end from a sign-out.
+// endedLease gives a tombstone the stamp by which an earlier release tells an owner's end from a sign-out. Such a member
+// may be cut off just now.
 func (s *sessions) endedLease(e presence.Element, now time.Time) presence.Element {
-	if r := s.record; r.env.UsesLeases() {
+	if r := s.record; r.env.UsesLeases() || r.env.Tables.Older(env.StatementProtocol) != "" {
 		e.Stamp = presence.Stamp{Version: r.clock.Next(now), Node: r.env.Seed}
 	}
 	return e

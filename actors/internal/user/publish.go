@@ -110,7 +110,7 @@ func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) 
 	}
 	f.elements = r.leaveStamp(ms, at, f.elements)
 	u.sessions.published(m, sessions, now)
-	f.announceAlways = contested && !u.sessions.contested() // the other owner has announced the session's end
+	f.outbids = contested && !u.sessions.contested() // the other owner has announced the session's end
 	return f, err
 }
 

@@ -207,6 +207,7 @@ type pendingCommit struct {
 	version        presence.Version
 	announced      bool
 	announceAlways bool  // announce the state even if it has not visibly changed
+	outbids        bool  // likewise if the user is shown online; a new version of Offline would reveal a hidden device
 	erases         bool  // the commit is an erasure, so the state loses its last-seen time
 	silent         bool  // the commit only has statements, or clears what an erasure has removed, so it needs no history entry
 	wholeRecord    bool  // elements contains the entire record
@@ -278,6 +279,7 @@ func (u *user) commit(f *pendingCommit) {
 		r.queued.replaced = append(r.queued.replaced, f.replaced...)
 		r.queued.adopted = append(r.queued.adopted, f.adopted...)
 		r.queued.announceAlways = r.queued.announceAlways || f.announceAlways
+		r.queued.outbids = r.queued.outbids || f.outbids
 		r.queued.erases = r.queued.erases || f.erases
 		r.queued.silent = r.queued.silent && f.silent
 		r.queued.byTime = r.queued.byTime && f.byTime
@@ -302,6 +304,7 @@ func (u *user) commit(f *pendingCommit) {
 	}
 	state.Since = state.Began(r.state, now)
 	f.state, f.version = state, r.version
+	f.announceAlways = f.announceAlways || f.outbids && state.Availability != presence.Offline && state.Availability != presence.PresenceUnknown
 	f.announced = f.announceAlways || state.Visible(r.state)
 	// A block must not give a first version to a user who has never published, because that would reveal the block to
 	// everybody.

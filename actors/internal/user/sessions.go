@@ -70,7 +70,7 @@ func (s *sessions) count() (n int) {
 // contested reports whether another owner may show the user differently, until a gateway has answered this one.
 func (s *sessions) contested() bool {
 	for e := range s.all() {
-		if heldBack(e) || online.Contested(*e) && online.AwaitsProof(*e, s.facts(*e)) {
+		if heldBack(e) || online.Contested(*e) && online.StatementOf(*e).Gateway != "" && s.facts(*e).GatewayLost == 0 {
 			return true
 		}
 	}
@@ -161,7 +161,7 @@ func (s *sessions) refute(e *presence.Element, m *write.Message) *pendingCommit 
 	}
 	*e = restored
 	e.Expires = unending
-	return &pendingCommit{elements: []presence.Element{s.record.asReported(*e)}, announceAlways: true}
+	return &pendingCommit{elements: []presence.Element{s.record.asReported(*e)}, outbids: true}
 }
 
 // merge is online.Merge, and remembers when the other copy was ended.

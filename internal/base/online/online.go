@@ -90,15 +90,10 @@ func Deadline(e presence.Element, f Facts) int64 {
 
 // Due returns when the owner must next ask the gateways about a session, or 0 if it need not.
 func Due(e presence.Element, f Facts, now int64) int64 {
-	if AwaitsProof(e, f) {
+	if Contested(e) && f.GatewayLost == 0 && StatementOf(e).Here() {
 		return now
 	}
 	return Deadline(e, f)
-}
-
-// AwaitsProof reports whether a session is contested, and its gateway can settle that.
-func AwaitsProof(e presence.Element, f Facts) bool {
-	return Contested(e) && f.GatewayLost == 0 && StatementOf(e).Here()
 }
 
 // Inquiry is a question about a session that all gateways have answered, or have had time to.
