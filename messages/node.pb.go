@@ -2483,9 +2483,10 @@ type Adopt struct {
 	Version       uint64                 `protobuf:"fixed64,3,opt,name=version,proto3" json:"version,omitempty"`
 	Told          uint64                 `protobuf:"fixed64,4,opt,name=told,proto3" json:"told,omitempty"` // the newest version that was sent to watchers but is not stored; not used since protocol 11
 	Hosts         []*Host                `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
-	Registrations []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"`                                                                    // all watchers, sent in the last part; if empty, they register again themselves
-	Endings       []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"`                                                                              // the devices that are absent, but whose sessions have not ended yet
-	Reported      map[string]int64       `protobuf:"bytes,211,rep,name=reported,proto3" json:"reported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // by key, the last reported activity of sessions whose last_active is assumed; Unix ms
+	Registrations []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"`                                                                                               // all watchers, sent in the last part; if empty, they register again themselves
+	LostGateways  map[string]int64       `protobuf:"bytes,20,rep,name=lost_gateways,json=lostGateways,proto3" json:"lost_gateways,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // when the sessions' gateways were lost, in Unix ms of the cluster's clock
+	Endings       []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"`                                                                                                         // the devices that are absent, but whose sessions have not ended yet
+	Reported      map[string]int64       `protobuf:"bytes,211,rep,name=reported,proto3" json:"reported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                            // by key, the last reported activity of sessions whose last_active is assumed; Unix ms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2558,6 +2559,13 @@ func (x *Adopt) GetHosts() []*Host {
 func (x *Adopt) GetRegistrations() []*Register {
 	if x != nil {
 		return x.Registrations
+	}
+	return nil
+}
+
+func (x *Adopt) GetLostGateways() map[string]int64 {
+	if x != nil {
+		return x.LostGateways
 	}
 	return nil
 }
@@ -4091,16 +4099,20 @@ const file_node_proto_rawDesc = "" +
 	"\vlogins_wait\x18\x01 \x01(\bR\n" +
 	"loginsWait\"$\n" +
 	"\fHandoffState\x12\x14\n" +
-	"\x05state\x18\x01 \x01(\rR\x05state\"\xa3\x03\n" +
+	"\x05state\x18\x01 \x01(\rR\x05state\"\xaf\x04\n" +
 	"\x05Adopt\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x06R\aversion\x12\x12\n" +
 	"\x04told\x18\x04 \x01(\x06R\x04told\x12'\n" +
 	"\x05hosts\x18\x05 \x03(\v2\x11.rollcall.v1.HostR\x05hosts\x12;\n" +
-	"\rregistrations\x18\x06 \x03(\v2\x15.rollcall.v1.RegisterR\rregistrations\x12.\n" +
+	"\rregistrations\x18\x06 \x03(\v2\x15.rollcall.v1.RegisterR\rregistrations\x12I\n" +
+	"\rlost_gateways\x18\x14 \x03(\v2$.rollcall.v1.Adopt.LostGatewaysEntryR\flostGateways\x12.\n" +
 	"\aendings\x18\xd2\x01 \x03(\v2\x13.rollcall.v1.EndingR\aendings\x12=\n" +
-	"\breported\x18\xd3\x01 \x03(\v2 .rollcall.v1.Adopt.ReportedEntryR\breported\x1a;\n" +
+	"\breported\x18\xd3\x01 \x03(\v2 .rollcall.v1.Adopt.ReportedEntryR\breported\x1a?\n" +
+	"\x11LostGatewaysEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a;\n" +
 	"\rReportedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"v\n" +
@@ -4218,7 +4230,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_node_proto_goTypes = []any{
 	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
 	(*Status)(nil),              // 1: rollcall.v1.Status
@@ -4275,82 +4287,84 @@ var file_node_proto_goTypes = []any{
 	(*Renewal)(nil),             // 52: rollcall.v1.Renewal
 	(*RenewInFull)(nil),         // 53: rollcall.v1.RenewInFull
 	(*Superseded)(nil),          // 54: rollcall.v1.Superseded
-	nil,                         // 55: rollcall.v1.Adopt.ReportedEntry
-	(*Element)(nil),             // 56: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 57: rollcall.v1.WriteStamp
-	(*Statement)(nil),           // 58: rollcall.v1.Statement
-	(*State)(nil),               // 59: rollcall.v1.State
-	(*User)(nil),                // 60: rollcall.v1.User
-	(*UserRun)(nil),             // 61: rollcall.v1.UserRun
-	(*Policy)(nil),              // 62: rollcall.v1.Policy
-	(*Ending)(nil),              // 63: rollcall.v1.Ending
+	nil,                         // 55: rollcall.v1.Adopt.LostGatewaysEntry
+	nil,                         // 56: rollcall.v1.Adopt.ReportedEntry
+	(*Element)(nil),             // 57: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 58: rollcall.v1.WriteStamp
+	(*Statement)(nil),           // 59: rollcall.v1.Statement
+	(*State)(nil),               // 60: rollcall.v1.State
+	(*User)(nil),                // 61: rollcall.v1.User
+	(*UserRun)(nil),             // 62: rollcall.v1.UserRun
+	(*Policy)(nil),              // 63: rollcall.v1.Policy
+	(*Ending)(nil),              // 64: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
-	56, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	57, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	57, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
-	58, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
+	58, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	59, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
 	1,  // 4: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	59, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	56, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
-	60, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	60, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	57, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
+	61, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
 	1,  // 8: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	60, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	59, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	61, // 11: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	61, // 12: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	57, // 13: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	61, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	60, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	62, // 11: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	62, // 12: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	58, // 13: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 14: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	61, // 15: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	61, // 16: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	56, // 17: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	57, // 18: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	57, // 19: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	62, // 15: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	62, // 16: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	57, // 17: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	58, // 18: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	58, // 19: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 20: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	56, // 21: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	60, // 22: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	60, // 23: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	60, // 24: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	57, // 21: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	61, // 22: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	61, // 23: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	61, // 24: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
 	16, // 25: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	60, // 26: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	61, // 26: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
 	1,  // 27: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	61, // 28: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	62, // 29: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	57, // 30: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	62, // 28: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	63, // 29: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	58, // 30: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 31: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	62, // 32: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	60, // 33: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	63, // 32: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	61, // 33: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
 	24, // 34: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
 	23, // 35: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
 	24, // 36: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	56, // 37: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	59, // 38: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	57, // 37: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	60, // 38: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
 	34, // 39: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
 	14, // 40: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
-	63, // 41: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
-	55, // 42: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
-	1,  // 43: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	62, // 44: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
-	1,  // 45: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	60, // 46: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	61, // 47: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	61, // 48: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	57, // 49: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 50: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	60, // 51: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	60, // 52: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
-	3,  // 53: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	60, // 54: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
-	0,  // 55: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	52, // 56: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
-	60, // 57: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
-	60, // 58: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
-	60, // 59: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	55, // 41: rollcall.v1.Adopt.lost_gateways:type_name -> rollcall.v1.Adopt.LostGatewaysEntry
+	64, // 42: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	56, // 43: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
+	1,  // 44: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	63, // 45: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	1,  // 46: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
+	61, // 47: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	62, // 48: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	62, // 49: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	58, // 50: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 51: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	61, // 52: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	61, // 53: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 54: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	61, // 55: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 56: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	52, // 57: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
+	61, // 58: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
+	61, // 59: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
+	61, // 60: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -4365,7 +4379,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   55,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

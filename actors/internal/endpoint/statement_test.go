@@ -112,6 +112,27 @@ func TestDepartureOutlivesTheOwnerAndTheGateway(t *testing.T) {
 	})
 }
 
+func TestOwnerThatReturnsBeginsNoGraceAgain(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		s.watcher = s.nodes[2].Connect(Carol, "desk")
+		s.watcher.Add(s.user)
+		_, err := s.nodes[0].MoveEndpoints(t.Context(), endpoint.Drain{})
+		testkit.Must(t, err)
+		s.Members("n1", "n2-", "n3")
+		Wait(3 * time.Second)
+		s.Members("n1-", "n2-", "n3")
+		Wait(3 * time.Second)
+		s.KillNode("n1")
+		s.KillNode("n2")
+		s.Members("n3")
+		lost := time.Now()
+		Wait(5 * time.Second)
+		s.Restart("n2", 0)
+		s.Members("n2", "n3")
+		s.endsAfter(defaultGrace - time.Since(lost))
+	})
+}
+
 func TestLateStatementDoesNotKeepADeviceThatHasLeft(t *testing.T) {
 	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
 		var late atomic.Pointer[messages.Publish]

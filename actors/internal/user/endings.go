@@ -65,12 +65,17 @@ func (s *sessions) ending(e presence.Element, now time.Time) *messages.Ending {
 	return &messages.Ending{Endpoint: endpoint, Cause: cause, Node: topology.NodeOf(word.Gateway), At: max(at-s.lead(now), 0)}
 }
 
-// adoptLoss takes from the previous owner's endings when it lost the gateway of a session.
-func (s *sessions) adoptLoss(e presence.Element, endings []*messages.Ending, now time.Time) {
-	name := online.StatementOf(e).Gateway
-	for _, x := range endings {
-		if name != "" && endcause.FromWire(x.Cause) == endcause.NodeLost && presence.SessionKey(x.Endpoint) == e.Key {
-			s.holders.of(name).update(func(g *online.Gateway) { g.LostBy(x.At + s.lead(now)) })
+// handOver adds to a handoff why devices are absent, and since when their gateways are lost.
+func (s *sessions) handOver(m *messages.Adopt, now time.Time) {
+	for e := range s.all() {
+		if end := s.ending(*e, now); end != nil {
+			m.Endings = append(m.Endings, end)
+		}
+		if lost := s.facts(*e).GatewayLost; lost != 0 {
+			if m.LostGateways == nil {
+				m.LostGateways = map[string]int64{}
+			}
+			m.LostGateways[online.StatementOf(*e).Gateway] = lost
 		}
 	}
 }

@@ -220,6 +220,9 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 	}
 	f.choices = choicesOf(f.elements)
 	u.devices.adopt(m.Hosts)
+	for name, at := range m.LostGateways {
+		u.owner.holders.of(name).update(func(g *online.Gateway) { g.LostBy(at) })
+	}
 	f.announceAlways = u.adoptState(m, now) && !u.sessions.contested()
 	u.sessions.keepOffline(now)
 	if len(f.elements) == 0 && !f.announceAlways {

@@ -303,7 +303,6 @@ func (s *sessions) adopt(e presence.Element, m *messages.Adopt, now time.Time) (
 		e.Value = v
 		shown, other = s.adoptedLease(e, now), own
 		shown.Expires = unending
-		s.adoptLoss(shown, m.Endings, now)
 	} else if s.of(e.Key) == nil {
 		return e, r.merge(e, now)
 	}

@@ -413,11 +413,7 @@ func (u *user) tryHandoff() {
 	for _, e := range u.record.Elements() {
 		a.Elements = append(a.Elements, messages.FromElement(u.sessions.export(e, now)))
 	}
-	for e := range u.sessions.all() {
-		if end := u.sessions.ending(*e, now); end != nil {
-			a.Endings = append(a.Endings, end)
-		}
-	}
+	u.sessions.handOver(a, now)
 	for _, h := range u.devices.connected {
 		a.Hosts = append(a.Hosts, &messages.Host{Endpoint: h.endpoint, Gateway: h.gateway.name, Attached: h.attachedAt})
 	}
