@@ -8,8 +8,8 @@ import (
 
 	"rollcall/gateway/front"
 	"rollcall/internal/base/endcause"
-	"rollcall/internal/base/policysetting"
 	"rollcall/internal/base/online"
+	"rollcall/internal/base/policysetting"
 	"rollcall/presence"
 )
 
