@@ -107,3 +107,12 @@ func TestAuditComparesWhatTwoReadsAgreeOn(t *testing.T) {
 		}
 	}
 }
+
+func TestGraceAfterAnOutageCoversTheFirstClient(t *testing.T) {
+	s := newStory().leaves(10, closes).offline(25).outage(30, 40).shows(40, presence.Busy).offline(55)
+	s.outages[0] = outage{began: seconds(30) + tick*3/4, saved: seconds(5)}
+	s.sightings[0][0][inWatch][2].time -= tick / 2 // it connects between two moments
+	if got := judge(&s.history).score; got.Failed != 0 {
+		t.Errorf("got %+v, want no failure", got)
+	}
+}

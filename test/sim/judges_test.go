@@ -173,7 +173,7 @@ func (j *judgement) departure(h *history, d *departure) {
 // here. It cannot tell that device from those that are about to reconnect, so each gets one grace from then.
 func (h *history) newGraces(d *departure) (begins []time.Duration) {
 	for _, o := range h.outages {
-		serves := o.began + tick
+		serves := o.began.Truncate(tick) + tick
 		for serves < h.end() && !h.at(serves).hasClient() {
 			serves += tick
 		}
