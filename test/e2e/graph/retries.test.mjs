@@ -16,6 +16,10 @@ before(async () => {
   issuer = createServer((request, answer) => {
     const keys = request.url === '/keys';
     answer.setHeader('Content-Type', 'application/json');
+    if (keys && !node) {
+      answer.end('{"keys":[]}'); // a node is not ready while it has no keys and their fetch fails
+      return;
+    }
     answer.statusCode = keys && !client?.sent[0]?.status ? 502 : 200; // until the client has its first answer
     answer.end(JSON.stringify(keys
       ? { keys: [{ ...publicKey.export({ format: 'jwk' }), kid: 'one', alg: 'ES256', use: 'sig' }] }
