@@ -46,6 +46,20 @@ func (s held) lose(types ...string) {
 	})
 }
 
+// nextPublish records the next publish that one node sends to another.
+func (s held) nextPublish() *atomic.Pointer[messages.Publish] {
+	var first atomic.Pointer[messages.Publish]
+	s.Losing(func(_, _ string, e *messages.Envelope) bool {
+		for _, r := range e.Routed {
+			if m := new(messages.Publish); r.Type == "rollcall.v1.Publish" && m.UnmarshalVT(r.Body) == nil {
+				first.CompareAndSwap(nil, m)
+			}
+		}
+		return false
+	})
+	return &first
+}
+
 // endsAfter checks that the user stays online for the given time, and is offline a second later.
 func (s held) endsAfter(d time.Duration) {
 	Wait(d - TickSlack)
@@ -135,15 +149,7 @@ func TestOwnerThatReturnsBeginsNoGraceAgain(t *testing.T) {
 
 func TestLateStatementDoesNotKeepADeviceThatHasLeft(t *testing.T) {
 	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
-		var late atomic.Pointer[messages.Publish]
-		s.Losing(func(_, _ string, e *messages.Envelope) bool {
-			for _, r := range e.Routed {
-				if m := new(messages.Publish); r.Type == "rollcall.v1.Publish" && m.UnmarshalVT(r.Body) == nil {
-					late.CompareAndSwap(nil, m)
-				}
-			}
-			return false
-		})
+		late := s.nextPublish()
 		s.nodes[0].Cluster().Lost("n2")
 		Wait(10 * time.Second)
 		s.device.Link.Closed()
@@ -262,5 +268,28 @@ func TestLeaseOfAnEarlierReleaseOutlastsALostRenewalButNotItsGateway(t *testing.
 		s.KillNode("n3")
 		s.Members("n1", "n2")
 		s.endsAfter(defaultGrace)
+	})
+}
+
+// At the end of a partition, a publish that was held up arrives before its gateway is a member again.
+func TestLateNewsWaitsForAGatewayThatMayBeReturning(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		late := s.nextPublish()
+		s.device.PublishSession(2, presence.Away, presence.ActAway)
+		s.KillNode("n1")
+		s.Members("n2", "n3")
+		Wait(defaultGrace + 2*time.Second)
+		other := s.UserOn("n2", "other")
+		s.watcher.Add(other)
+		testkit.Must(t, s.nodes[2].Cluster().Tell(cluster.User(other), late.Load()))
+		Wait(online.RetryTime / 2)
+		asked, _ := s.CountSent("SessionInquiry")
+		if Wait(2 * online.AnswerTime); asked.Swap(0) == 0 {
+			t.Error("the owner has asked only once")
+		}
+		if Wait(defaultGrace); asked.Load() != 0 {
+			t.Error("the owner does not stop asking")
+		}
+		s.watcher.Wants(other, presence.Offline, presence.ActOffline)
 	})
 }

@@ -79,6 +79,9 @@ func (u *user) onInquiryDone(q *inquiry) {
 		switch e := s.of(asked.key); {
 		case e == nil || q.stalls != u.owner.Stalls.Count(): // after a pause of this process, a missing answer proves nothing
 		case online.Ends(*e, s.facts(*e), asked.Inquiry):
+			if heldBack(e) && !asked.reached && now.Sub(time.UnixMilli(e.Expires)) < online.AnswerTime {
+				continue // after a partition, news of a gateway can arrive before it is a member again
+			}
 			s.end(e, now)
 			ended = append(ended, *e)
 		case heldBack(e) && (asked.reached || online.LongLost(s.facts(*e), asked.Inquiry)):
