@@ -112,6 +112,9 @@ func (u *user) onRegister(m *messages.Register) {
 // whatever the client has, so it must be neither a guess nor about to be replaced. Every Offline waits alike, or the
 // delay would tell who only appears offline.
 func (u *user) holdsFirst(o *offer) bool {
+	if o.view == presence.Full && o.state.Availability != presence.Offline && u.sessions.overdue(u.owner.Now()) {
+		return true
+	}
 	return u.record.nextChange(o) != 0 || o.state.Availability == presence.Offline &&
 		(u.sessions.contested() || u.owner.Now().Before(u.owner.GraceEnd(u.record.id.Shard())))
 }

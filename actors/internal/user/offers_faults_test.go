@@ -262,3 +262,19 @@ func TestOldStateOfAnotherOwnerIsOutbid(t *testing.T) {
 		d.Wants(Alice, presence.Away, presence.ActAway)
 	})
 }
+
+func TestReturningClientGetsNoDeviceWhoseGraceEndedInAnOutage(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		desk := w.Connect(Alice, "desk")
+		desk.PublishSession(1, presence.Busy, presence.ActInACall)
+		desk.Link.Closed()
+		Wait(time.Second)
+		w.System.Close()
+		Wait(time.Minute)
+		w.Boot(m)
+		d := returnWith(w, "s.0.other", 1)
+		Wait(5 * time.Second)
+		d.NeverSaw(presence.Busy)
+		d.Wants(Alice, presence.Offline, presence.ActOffline)
+	})
+}

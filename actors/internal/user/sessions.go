@@ -77,6 +77,16 @@ func (s *sessions) contested() bool {
 	return false
 }
 
+// overdue reports whether a session is past its deadline, and counts only until the gateways have answered.
+func (s *sessions) overdue(now time.Time) bool {
+	for e := range s.all() {
+		if end := online.Deadline(*e, s.facts(*e)); end != 0 && end <= now.UnixMilli()+s.lead(now) {
+			return true
+		}
+	}
+	return false
+}
+
 // heldBack reports whether a session waits only for an inquiry to be shown.
 func heldBack(e *presence.Element) bool { return e.Expires != unending && !online.Contested(*e) }
 
