@@ -2,7 +2,7 @@
 
 const REPORT_EVERY = 30_000; // ms between activity reports while there is input; the node shows a user as idle only after minutes
 
-const SIGNS = ['pointerdown', 'pointermove', 'keydown', 'wheel', 'touchstart'];
+const SIGNS = ['pointerdown', 'keydown', 'wheel', 'touchstart'];
 
 /**
  * Calls `used` at the first input and then at most every 30 s, without missing the last input. Input in frames of the
@@ -22,6 +22,13 @@ export function followInput(used: () => void, target: Document = document): () =
     if (wait <= 0) report();
     else timer = setTimeout(report, wait);
   };
+  // Chromium also reports a resting pointer, when a page appears under it.
+  let position: string | undefined;
+  const moved = (event: Event) => {
+    const before = position;
+    position = `${(event as PointerEvent).screenX} ${(event as PointerEvent).screenY}`;
+    if (before && before !== position) seen();
+  };
   const ends = new Map<Document, (() => void)[]>();
   const unfollow = (page: Document) => {
     ends.get(page)?.forEach((end) => end());
@@ -33,6 +40,7 @@ export function followInput(used: () => void, target: Document = document): () =
     for (const known of ends.keys()) if (known === page || !known.defaultView) unfollow(known); // document.open() drops listeners
     ends.set(page, [
       ...[...SIGNS, ...(page === target ? ['visibilitychange'] : [])].map((sign) => listen(page, sign, seen)),
+      listen(page, 'pointermove', moved),
       listen(page, 'load', (event) => follow(contentOf(event.target))),
       listen(page.defaultView, 'blur', (event) => {
         if (event.target !== page.defaultView) return;

@@ -140,6 +140,19 @@ test('input is told to the node at once, then twice a minute at most, and nothin
   await context.close();
 });
 
+test('a pointer counts as input only if it moves', async () => {
+  const context = await at.browser.newContext();
+  const tab = await open(context, 'carol');
+  const counts = await tab.evaluate(async () => {
+    const { followInput } = await import('/dist/activity.js');
+    let reports = 0;
+    followInput(() => reports++);
+    return [5, 5, 6].map((screenX) => document.dispatchEvent(new PointerEvent('pointermove', { screenX })) && reports);
+  });
+  assert.deepEqual(counts, [0, 0, 1]);
+  await context.close();
+});
+
 test('input in a frame of the same origin counts, also in one that is nested, late or in a shadow root', async () => {
   const context = await at.browser.newContext();
   for (const shadow of [false, true]) {
