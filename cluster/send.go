@@ -45,7 +45,7 @@ func PostAll(boxes []*Mailbox, msg any, refused func(i int)) { local.PostAll(box
 func (n *Node) Tell(a Address, msg any) error {
 	// Deliver directly to a local actor, without allocating a packet. This path is hot, because a login sends one
 	// message to each watched user.
-	if shard := a.Shard(); !n.closed.Load() && n.shards.takes(shard, false) {
+	if shard := a.Shard(); !n.closed.Load() && a.Kind != RoomKind && n.shards.takes(shard, false) {
 		if err := n.actors.Deliver(a, shard, msg, false); !errors.Is(err, local.ErrNotServed) {
 			return err
 		}
@@ -228,6 +228,12 @@ func (n *Node) route(p *packet) error {
 		return n.routeToCaller(p)
 	}
 	shard := p.to.Shard()
+	if p.to.Kind == RoomKind {
+		// A room's actor has no stand-in. It orders the gateways' changes, and two actors could not merge that order.
+		if owner, ok := n.Table().Owner(shard); ok && owner.ID != n.ID {
+			return n.forward(owner.ID, p)
+		}
+	}
 	for range 3 { // retry, because the shard's state may change concurrently
 		if err := n.routeHere(p, shard); !errors.Is(err, local.ErrNotServed) {
 			return err

@@ -194,3 +194,24 @@ func TestASuspectedGatewayKeepsItsMembers(t *testing.T) {
 		}
 	})
 }
+
+func TestAMemberWhoMovesWhileTheRoomsNodeHangsStays(t *testing.T) {
+	inCluster(t, func(t *testing.T, n *Network, nodes []*PeerNode) {
+		name := roomOf(nodes[2])
+		ada, bob := connect(t, nodes[0], "ada").enter(name), connect(t, nodes[0], "bob").enter(name)
+		connect(t, nodes[0], "bob") // so his status does not end his stay
+		Wait(time.Second)
+		bob.drop()
+		Wait(12 * time.Second)
+		n.KillNode("n3")
+		for _, other := range nodes[:2] {
+			other.Cluster().Suspect("n3", true)
+		}
+		connect(t, nodes[1], "bob").enter(name)
+		Wait(4 * time.Second)
+		n.Members("n1", "n2")
+		Wait(10 * time.Second)
+		ada.sees("ada bob")
+		ada.sawLeave()
+	})
+}

@@ -17,11 +17,10 @@ const (
 
 // list holds one gateway's entries in a room. Entries are shared between goroutines, and are replaced, never modified.
 type list struct {
-	seq     uint64 // 0 if the list takes no changes until it has been sent whole
+	seq     uint64
 	entries map[uint64]*messages.RoomEntry
 	heardAt time.Time
 	lostAt  time.Time // for a gateway's copy: since when the list's gateway is out of reach; otherwise zero
-	told    uint64    // for a gateway's copy: the number of the own list that was last sent directly to the list's gateway
 }
 
 // outdated reports whether m was overtaken by a message that the list has taken. l may be nil.
@@ -29,8 +28,10 @@ func (l *list) outdated(m *messages.RoomList) bool {
 	return l != nil && (m.Seq < l.seq || m.Seq == l.seq && m.Base != 0 && m.Base != m.Seq)
 }
 
-// follows reports whether m is a whole list, or the next change of l. l may be nil.
-func (l *list) follows(m *messages.RoomList) bool { return m.Base == 0 || l != nil && m.Base == l.seq }
+// follows reports whether m is a whole list, or the next change of l. A lost copy needs a whole list. l may be nil.
+func (l *list) follows(m *messages.RoomList) bool {
+	return m.Base == 0 || l != nil && !l.lost() && m.Base == l.seq
+}
 
 // apply takes a message that follows the list, and calls changed for each entry that it replaces, adds or removes. The
 // additions come first, so that a user whose entry is exchanged for another stays a member.

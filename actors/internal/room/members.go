@@ -1,7 +1,6 @@
 package room
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -123,12 +122,10 @@ func (r *room) remove(e *messages.RoomEntry, from *list) {
 func (e placed) absent() bool { return e.Absent || e.copy != nil && e.copy.lost() }
 
 // superseded reports whether the user of an entry has entered the room again since, and is still there. An entry never
-// yields to an earlier one, or two that become absent at once at different gateways could both end. Nor does it
-// yield while the room may have two actors, since its removal could overtake the new entry.
+// yields to an earlier one, or two that become absent at once at different gateways could both end.
 func (r *room) superseded(e *messages.RoomEntry) bool {
 	at, _ := r.find(e.Mri)
-	return slices.ContainsFunc(r.members[at].entries, func(other placed) bool { return other.Entered > e.Entered && !other.absent() }) &&
-		!slices.ContainsFunc(slices.Collect(maps.Keys(r.copies)), r.mayUseOtherActor)
+	return slices.ContainsFunc(r.members[at].entries, func(other placed) bool { return other.Entered > e.Entered && !other.absent() })
 }
 
 // dropSuperseded removes the entries that only wait for a user who is back. They would outlast the user's next departure.

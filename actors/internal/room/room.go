@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"rollcall/cluster"
-	"rollcall/cluster/topology"
 	"rollcall/messages"
 )
 
@@ -15,6 +14,8 @@ const (
 	lingerTime = 3 * time.Second
 	// syncTimeout is the first wait for the actor's answer to a whole list. It doubles up to renewEvery.
 	syncTimeout = time.Second
+	// maxOvertime is how long an absent entry may outlast its grace because the actor is out of reach.
+	maxOvertime = 4 * time.Second
 )
 
 // room is a room in which this gateway has visitors.
@@ -33,6 +34,7 @@ type room struct {
 	synced   bool                // the actor has answered the last whole list
 	syncAt   time.Time           // when the whole list is sent next, unless synced
 	syncs    int                 // the number of whole lists that await an answer
+	cutAt    time.Time           // when the actor was last out of reach
 
 	members []*member // sorted by MRI
 	sights
@@ -144,7 +146,7 @@ func (r *room) lose(l *list, now time.Time) {
 	if l.lost() {
 		return
 	}
-	l.lostAt, l.seq = now, 0
+	l.lostAt = now
 	r.invalidate()
 	for _, e := range slices.Collect(maps.Values(l.entries)) {
 		r.dropSuperseded(e.Mri)
@@ -158,9 +160,7 @@ func (r *room) checkCopies(now time.Time) {
 			r.lose(l, now)
 		}
 		switch {
-		case l.lost() && r.mayUseOtherActor(gateway):
-			l.lostAt = now
-		case l.lost() && due(l.lostAt.Add(r.service.grace(r.address.ID.Tenant)), now):
+		case l.lost() && r.graceOver(l.lostAt.Add(r.service.grace(r.address.ID.Tenant)), now):
 			r.dropCopy(gateway, now)
 		case !l.lost() && now.Sub(l.heardAt) > listLease: // the actor's messages have stopped, or this process was paused
 			r.lose(l, now)
@@ -169,39 +169,25 @@ func (r *room) checkCopies(now time.Time) {
 	}
 }
 
-// mayUseOtherActor reports whether a gateway is a member that may be sending its list to another actor of the room. A node
-// that is suspected has a stand-in, so the lack of that list does not mean that its people have left.
-func (r *room) mayUseOtherActor(gateway string) bool {
-	e := r.service.env
-	owner, _ := e.Node.Table().Owner(r.address.Shard())
-	return e.IsMember(gateway) && (e.Node.Suspected(topology.NodeOf(gateway)) || e.Node.Suspected(owner.ID))
-}
-
-// tellDirectly sends the own list, if it has changed, to the gateways that the actor may not reach. A member who has moved
-// here would otherwise leave the room there.
-func (r *room) tellDirectly(now time.Time) {
-	e := r.service.env
-	for gateway, l := range r.copies {
-		if !r.mayUseOtherActor(gateway) || l.told == r.own.seq && len(r.unsent) == 0 {
-			continue
-		}
-		if len(r.unsent) > 0 {
-			r.send(now) // gives the changes their number
-		}
-		news := &messages.RoomNews{Room: messages.FromUser(r.address.ID), List: r.own.whole(e.Node.Name)}
-		if e.Node.TellNode(topology.NodeOf(gateway), news) == nil {
-			l.told = r.own.seq
-		}
+// graceOver reports whether an absent entry with the given deadline ends. Its user may have entered at another gateway,
+// which only the actor can tell.
+func (r *room) graceOver(deadline, now time.Time) bool {
+	if now.Sub(r.cutAt) < checkEvery+syncTimeout/2 {
+		deadline = deadline.Add(maxOvertime)
 	}
+	return due(deadline, now)
 }
 
 // check is the periodic look at a room. It ends what has run out, and closes the room once it is unused.
 func (r *room) check(now time.Time) {
+	node := r.service.env.Node
+	if owner, _ := node.Table().Owner(r.address.Shard()); !r.synced || node.Suspected(owner.ID) {
+		r.cutAt = now
+	}
 	for x := range r.visits {
 		x.check(now)
 	}
 	r.checkCopies(now)
-	r.tellDirectly(now)
 	if len(r.visits)+len(r.readers) > 0 {
 		r.usedAt = now
 	}

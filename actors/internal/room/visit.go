@@ -105,7 +105,7 @@ func (x *visit) check(now time.Time) {
 func (x *visit) follow(now time.Time) {
 	r, until := x.room, x.visitor.absentUntil()
 	absent := !until.IsZero()
-	if x.request.Listen || absent && (x.entry == nil || due(until, now) || r.superseded(x.entry)) {
+	if x.request.Listen || absent && (x.entry == nil || r.graceOver(until, now) || r.superseded(x.entry)) {
 		if x.withdraw(); x.visitor.disconnected() {
 			x.end()
 		}
