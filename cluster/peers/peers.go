@@ -111,6 +111,7 @@ type peer struct {
 	member topology.Member
 	out    *outbox
 	in     *inbound
+	since  uint64 // when it last became a member, by Peers.age
 }
 
 // Status describes the outbox for one peer. Sent, Shed, Coalesced and Lost count messages and states since the peer's
@@ -216,10 +217,10 @@ func (p *Peers) nextRoster(old *roster, list []topology.Member) (now *roster, fr
 		}
 		was := old.byID[m.ID]
 		if was == nil || was.member.Incarnation != m.Incarnation || was.member.Addr != m.Addr {
-			was = &peer{out: newOutbox(p, m), in: p.inbound.of(m)}
+			was = &peer{out: newOutbox(p, m), in: p.inbound.of(m), since: p.age()}
 			fresh = append(fresh, was)
 		}
-		n := &peer{member: m, out: was.out, in: was.in}
+		n := &peer{member: m, out: was.out, in: was.in, since: was.since}
 		now.byID[m.ID] = n
 		if at := now.byAddr[m.Addr]; at == nil || at.member.Incarnation < m.Incarnation {
 			now.byAddr[m.Addr] = n

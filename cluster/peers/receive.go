@@ -138,6 +138,9 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 		if e.Time != 0 && p.config.Clock.Heard(n.member.ID, int64(e.Time+e.Sent), e.Apart) {
 			p.met()
 		}
+		if e.Sent > p.age()-n.since+returnSlack {
+			releaseWatchers(e)
+		}
 		p.config.Node.Receive(n.member.ID, e)
 	})
 	switch {
@@ -152,6 +155,17 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 		if was.stream != 0 && was.stream != now.stream {
 			p.config.Node.Lost(n.member.ID) // a new stream means that the peer has discarded envelopes
 		}
+	}
+}
+
+// returnSlack is how long before a peer's return, in milliseconds, its states may have been sent and still be delivered.
+const returnSlack = 250
+
+// releaseWatchers replaces the states of an envelope that has waited out a partition by requests to register again. The
+// watchers would otherwise be shown each old state before the present one.
+func releaseWatchers(e *messages.Envelope) {
+	for i, m := range e.Notifies {
+		e.Notifies[i] = &messages.Notify{Publisher: m.Publisher, Endpoints: m.Endpoints, Released: true}
 	}
 }
 

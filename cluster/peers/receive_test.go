@@ -254,3 +254,25 @@ func TestMissingEnvelopesAreRequestedAtOnce(t *testing.T) {
 }
 
 func framed(e *messages.Envelope) *messages.Frame { return new(outbox).encode(e) }
+
+func TestStatesFromBeforeAPeersReturnOnlyReleaseTheirWatchers(t *testing.T) {
+	for _, dropped := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			_, n := newFakeNet(t, "a", "b")
+			b := n[1]
+			know(b, n[0])
+			b.Peers.receive(envelope(func(e *messages.Envelope) { e.Sent = 1 }))
+			if dropped {
+				know(b)
+			}
+			sleep(30 * time.Second)
+			know(b, n[0])
+			b.Peers.receive(envelope(func(e *messages.Envelope) {
+				e.Seq, e.Sent, e.Notifies = 2, 1000, []*messages.Notify{{Version: 1, Endpoints: []uint32{7}}}
+			}))
+			if got := b.seen().states; len(got) != 1 || got[0].Released != dropped || len(got[0].Endpoints) != 1 {
+				t.Errorf("dropped: %t; the node got %v", dropped, got)
+			}
+		})
+	}
+}
