@@ -186,3 +186,27 @@ func TestSlowHandoverCausesNoRepair(t *testing.T) {
 		}
 	})
 }
+
+func TestRepairAtOneOwnerDoesNotPostponeThatAtAnother(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		users := []presence.UserID{n.UserOn("n1", "pub"), n.UserOn("n2", "pub")}
+		d := nodes[2].Connect(Bob, "desk")
+		d.Add(users...)
+		Wait(10 * time.Second)
+		n.Losing(func(_, to string, e *messages.Envelope) bool { return to == "n3" && len(e.Notifies) > 0 })
+		for _, u := range users {
+			nodes[0].MustPublish(u, nodes[0].Busy())
+		}
+		Wait(time.Second)
+		n.Losing(nil)
+		n.Delay("n2", 30*time.Millisecond)
+		for i := 0; i < 100 && nodes[2].Interest().Differences == 0; i++ {
+			Wait(time.Second)
+		}
+		Wait(time.Second)
+		for _, u := range users {
+			d.Wants(u, presence.Busy, presence.ActInACall)
+		}
+	})
+}

@@ -168,7 +168,15 @@ func (d *Sync) compareInterest() {
 		set.Add(i)
 	}
 	for owner, set := range shards {
-		d.askOwner(owner, set, func(differ map[uint16]sumDifference) { d.recheckLater(owner, differ, maxRechecks) })
+		d.askOwner(owner, set, func(differ map[uint16]sumDifference) {
+			// The checksums are bound to differ while endpoints wait to register. A recheck goes ahead all the same, or the
+			// repair at one owner would postpone that at all others.
+			if !d.gateway.Sessions && d.gateway.Busy() {
+				d.CompareAfter(RecheckAfter)
+				return
+			}
+			d.recheckLater(owner, differ, maxRechecks)
+		})
 	}
 }
 
@@ -192,9 +200,7 @@ func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]su
 			d.CompareSoon()
 			return
 		}
-		// While shards are moving to the owner or endpoints are waiting to register, the checksums are bound to differ.
-		// Compare them later.
-		if diff.Unsettled || !d.gateway.Sessions && d.gateway.Busy() {
+		if diff.Unsettled { // shards are moving to the owner
 			d.CompareAfter(RecheckAfter)
 			return
 		}
