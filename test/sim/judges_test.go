@@ -151,6 +151,11 @@ func (j *judgement) departure(h *history, d *departure) {
 				}
 			}
 			_, on := seen.turns()
+			for _, begins := range graces { // a restore shows the device once more, and its end is judged above
+				if i := slices.IndexFunc(on, func(t time.Duration) bool { return t >= begins-tick }); i >= 0 {
+					on = slices.Delete(on, i, i+1)
+				}
+			}
 			for _, t := range on {
 				if t < d.until && overdue(t) > delivery && !h.changedSides(watcher, t) {
 					j.report(&j.ShownAgain, finding{it, "SHOWN AGAIN", t, watcher, fmt.Sprintf("%s at %.1f, and is back", d.how, d.at.Seconds())})
@@ -191,11 +196,11 @@ func (h *history) knownGone(person int, t time.Duration) bool {
 	})
 }
 
-// changedSides reports whether a watcher has just come from the other side of a partition. What its new side still shows
-// is late, but has not been taken back.
+// changedSides reports whether a watcher has just come from the other side of a partition, or to a node that was just
+// unplugged. What its new side still shows is late, but has not been taken back.
 func (h *history) changedSides(watcher int, t time.Duration) bool {
 	node := h.at(t + tick).watchers[watcher].node
-	return t-h.last(t, func(m *moment) bool { return m.apart(m.watchers[watcher].node, node) }) <= delivery
+	return t-h.last(t, func(m *moment) bool { return m.apart(m.watchers[watcher].node, node) || m.nodes[node].alone && m.watchers[watcher].node != node }) <= delivery
 }
 
 // due returns when a departed device must be offline on its gateway's side.

@@ -76,7 +76,7 @@ func (e *endpoint) onAttach(m *attach) {
 		e.session.continueSleep(e.session.word().Until)
 	}
 	e.client.silentSince, e.client.sleptAt = time.Time{}, time.Time{}
-	e.session.report()
+	e.session.reportReturn(now)
 	e.limits = e.limitsFor(m.LazyAcks)
 	resumed := e.resumes(m.Session, m.Ack)
 	if !resumed {

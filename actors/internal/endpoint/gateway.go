@@ -55,6 +55,7 @@ type Gateway struct {
 	sessionSums interest.Sums
 	startedAt   time.Time
 	faultAt     atomic.Int64 // see NoteFault; the cluster's time in unix ms
+	returnedAt  atomic.Int64 // when a returning client has last connected, in unix ms
 }
 
 // NewGateway starts a Gateway and registers its handlers with the node.

@@ -271,6 +271,7 @@ func (o *Observer) sendWave(now time.Time) {
 	}
 	o.wave, o.awaitedOfWave, o.waveEnds = o.wave+1, 0, now.Add(observerPatience)
 	wanted := map[string][]*messages.Wanted{}
+	returning := now.Sub(time.UnixMilli(o.gw.returnedAt.Load())) < returnTime // that client may be among the viewers
 	for ; x != nil; x = o.next() {
 		if x.awaited {
 			x.retries = min(x.retries+1, MaxBackoff)
@@ -284,6 +285,7 @@ func (o *Observer) sendWave(now time.Time) {
 		to := o.gw.Node.Towards(x.of.shard())
 		wanted[to] = append(wanted[to], &messages.Wanted{
 			User: messages.FromUser(x.of.id), Have: uint64(x.version), Newest: uint64(o.gw.watched.newest(x.of)), Content: uint32(x.content),
+			Returning: returning,
 		})
 		if o.awaitedOfWave++; o.awaitedOfWave == observerWave {
 			break

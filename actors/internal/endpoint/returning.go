@@ -73,6 +73,9 @@ func (e *endpoint) noteOrigin(m *attach) {
 		o.repeatAt = now.Add(presence.MaxAhead).UnixMilli() + 1
 		o.since = -o.repeatAt
 	}
+	if o.returning {
+		g.returnedAt.Store(g.Now().UnixMilli())
+	}
 	if e.origin = o; m.Grant != nil {
 		e.origin.since = min(o.since, 0)
 	}

@@ -22,6 +22,7 @@ type deviceSession struct {
 	returning bool              // the client has reconnected and has not reported user activity since
 	renewed   bool              // see renewLease
 	failures  uint8             // how often in a row a statement has failed
+	lead      atomic.Int32      // how far the cluster's clock was ahead when the statement was made, in ms
 	last      *publishedSession // the latest change of the session; nil if this endpoint knows none
 	lastUsed  atomic.Int64      // when the device was last used, in unix ms; 0 if unknown
 	keptUntil int64             // when a session that was published without a connection ends, in unix ms; or 0

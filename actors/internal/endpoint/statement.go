@@ -42,6 +42,15 @@ func (d *deviceSession) word() presence.Statement {
 	return presence.Statement{}
 }
 
+// answer is like word, but corrects the end of a grace if the cluster's clock has since jumped to that of a new member.
+func (d *deviceSession) answer() presence.Statement {
+	w, now := d.word(), d.endpoint.gw.Now()
+	if jump := d.endpoint.gw.Latest(now).Sub(now).Milliseconds() - int64(d.lead.Load()); w.Until != 0 && jump >= SilentCheckEvery.Milliseconds() {
+		w.Until += jump
+	}
+	return w
+}
+
 // revise derives the endpoint's statement from its connection, and reports whether it has changed.
 //
 // The departure of a device that a shutdown sends away is stated only at the end of its grace. If this gateway is gone by
@@ -70,6 +79,7 @@ func (d *deviceSession) revise() bool {
 	}
 	w.At = max(at.UnixMicro(), old.At+1)
 	d.statement.Store(new(w))
+	d.lead.Store(int32(at.Sub(now).Milliseconds()))
 	return true
 }
 
@@ -77,6 +87,17 @@ func (d *deviceSession) revise() bool {
 func (d *deviceSession) report() {
 	if d.revise() {
 		d.state()
+	}
+}
+
+// reportReturn is like report for a new connection. A return well within the grace changes nothing for watchers, so it
+// waits for the others of its period, with which it then shares a write to the disk.
+func (d *deviceSession) reportReturn(now time.Time) {
+	const period = 100 * time.Millisecond
+	if d.word().Until < d.endpoint.gw.Latest(now).Add(online.AnswerTime).UnixMilli() {
+		d.report()
+	} else if d.revise() {
+		d.stateAfter(now.Truncate(period).Add(period).Sub(now))
 	}
 }
 
@@ -225,7 +246,7 @@ func (g *Gateway) onInquiry(_ string, m *messages.SessionInquiry, reply func(pro
 		for i, q := range m.Questions {
 			u, err := messages.ToUser(q.User)
 			if e := g.endpoints.keyed(EndpointKey{User: u, ID: q.Endpoint}); err == nil && e != nil {
-				word := e.session.word()
+				word := e.session.answer()
 				report.Answers = append(report.Answers, &messages.SessionAnswer{
 					Question: uint32(i), Statement: messages.FromStatement(word), LastActive: e.session.lastUsed.Load(),
 				})

@@ -293,3 +293,25 @@ func TestLateNewsWaitsForAGatewayThatMayBeReturning(t *testing.T) {
 		s.watcher.Wants(other, presence.Offline, presence.ActOffline)
 	})
 }
+
+func TestJumpOfTheClustersClockShortensNoGrace(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		jump := time.Now().Add(5 * time.Second)
+		EnvOf(w.System).Latest = func(now time.Time) time.Time {
+			if now.After(jump) {
+				return now.Add(4 * time.Second)
+			}
+			return now
+		}
+		desk, d := w.Connect(Alice, "desk"), w.Connect(Bob, "desk")
+		desk.PublishSession(1, presence.Busy, presence.ActInACall)
+		d.Add(Alice)
+		desk.Link.Closed()
+		Wait(6 * time.Second)
+		w.Awake(Alice)
+		Wait(8 * time.Second)
+		d.Wants(Alice, presence.Busy, presence.ActInACall)
+		Wait(2 * time.Second)
+		d.Wants(Alice, presence.Offline, presence.ActOffline)
+	})
+}

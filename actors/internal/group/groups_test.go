@@ -343,3 +343,18 @@ func TestGroupIsRefusedWithAReleasedMember(t *testing.T) {
 		}
 	})
 }
+
+func TestReturningViewerGetsNoOfflineInTheOwnersGracePeriod(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		team := newStaff(t, []presence.UserID{Alice, Bob}, w).team("Sales", Alice)
+		OwnerOf(w.System).StartGrace(w.Owned())
+		w.Device(Bob, "desk").Attach("s.0.other", 0)
+		b := w.Board(Bob).Show(team, groupcount.Window{})
+		Wait(time.Second / 2)
+		testkit.Must(t, w.Cluster().Tell(cluster.User(Alice), &messages.Recheck{Tenant: Home[:]}))
+		Wait(time.Second)
+		b.Shows("1 PresenceUnknown", "")
+		Wait(time.Second)
+		b.Shows("1 Offline", "")
+	})
+}

@@ -112,7 +112,7 @@ func (u *user) onRegister(m *messages.Register) {
 // whatever the client has, so it must be neither a guess nor about to be replaced. Every Offline waits alike, or the
 // delay would tell who only appears offline.
 func (u *user) holdsFirst(o *offer) bool {
-	if o.view == presence.Full && o.state.Availability != presence.Offline && u.sessions.overdue(u.owner.Now()) {
+	if o.view == presence.Full && o.state.Availability != presence.Offline && (u.sessions.overdue(u.owner.Now()) || u.sessions.contested()) {
 		return true
 	}
 	return u.record.nextChange(o) != 0 || o.state.Availability == presence.Offline &&
@@ -187,7 +187,9 @@ func (u *user) storeOffer() {
 // the state may be wrong meanwhile, and the announcement includes them.
 func (w *watchers) recheck() {
 	w.blocks = nil
-	w.reconcile(func(one *watcher, _ *offer) bool { return one.endpoint == interest.Observer && w.deferred == 0 })
+	w.reconcile(func(one *watcher, _ *offer) bool {
+		return one.endpoint == interest.Observer && w.deferred == 0 && (one.content() != 0 || !w.holding)
+	})
 }
 
 // reconcile sends its offer to each watcher that has other content, if its view has changed or due returns true.

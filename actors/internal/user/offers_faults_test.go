@@ -278,3 +278,18 @@ func TestReturningClientGetsNoDeviceWhoseGraceEndedInAnOutage(t *testing.T) {
 		d.Wants(Alice, presence.Offline, presence.ActOffline)
 	})
 }
+
+func TestReadShowsNoDeviceWhoseGraceEndedInAnOutage(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		desk := w.Connect(Alice, "desk")
+		desk.PublishSession(1, presence.Busy, presence.ActInACall)
+		desk.Link.Closed()
+		Wait(time.Second)
+		w.System.Close()
+		Wait(time.Minute)
+		w.Boot(m)
+		if got := w.MustRead(Bob, Alice).State.Availability; got != presence.Offline {
+			t.Errorf("the first read shows %v", got)
+		}
+	})
+}

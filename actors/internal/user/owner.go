@@ -157,7 +157,7 @@ type (
 // that another node may have served.
 func (o *Owner) MembersChanged(c cluster.Change) {
 	for _, name := range c.Gone {
-		o.holders.of(name) // its grace begins now, also for users that are loaded later
+		o.holders.hear(name) // its grace begins now, also for users that are loaded later
 	}
 	if o.holders.review() || len(c.Gone) > 0 {
 		o.gateways.forget(c.Gone)
@@ -166,7 +166,7 @@ func (o *Owner) MembersChanged(c cluster.Change) {
 	owned := o.Node.Owned(o.Node.ID)
 	o.NoteMoved(owned) // gateways may still have registrations to repeat from an earlier failure
 	o.StartGrace(c.Lost)
-	if len(c.New) > 0 && !slices.Contains(c.New, o.Node.ID) {
+	if slices.ContainsFunc(c.New, func(id string) bool { return id != o.Node.ID }) {
 		o.StartGrace(owned) // the new members may have newer data, especially after a partition
 		o.joins.Add(1)
 	}

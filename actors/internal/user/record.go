@@ -327,6 +327,7 @@ func (u *user) commit(f *pendingCommit) {
 	r.pending = f
 	u.owner.Store.Commit(persistence.Commit{
 		User: r.id, Elements: f.elements, State: state, Version: f.version, Wake: next, History: u.historyOf(f, changed, now),
+		Spare: f.silent && !f.announced && len(f.waiters) == 1 && f.waiters[0].statement,
 	}, f.announced, func(copies int, err error) { u.mailbox.PostOwn(commitDone{copies, err}) })
 }
 

@@ -67,6 +67,16 @@ func (s *sessions) count() (n int) {
 	return n
 }
 
+// allLeft reports whether the user has no session except those of devices that are known to have left.
+func (s *sessions) allLeft() bool {
+	for e := range s.all() {
+		if word := online.StatementOf(*e); word.Gateway == "" || word.Here() {
+			return false
+		}
+	}
+	return true
+}
+
 // contested reports whether another owner may show the user differently, until a gateway has answered this one.
 func (s *sessions) contested() bool {
 	for e := range s.all() {
@@ -339,7 +349,7 @@ func (s *sessions) holdBack(e *presence.Element, now time.Time) {
 // keepOffline holds back the contested sessions of a user who is shown as offline.
 func (s *sessions) keepOffline(now time.Time) {
 	for e := range s.all() {
-		if s.record.state.Availability == presence.Offline && online.Contested(*e) {
+		if s.record.state.Availability == presence.Offline && online.Contested(*e) && !online.Outlasts(*e, s.facts(*e), s.guessed) {
 			s.holdBack(e, now)
 		}
 	}

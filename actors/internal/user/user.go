@@ -55,6 +55,7 @@ type loading struct {
 	afterFailure bool // the read follows a failed commit, so the next commit is delayed
 	refresh      bool // the user is already in memory, so the result is merged into its record
 	failed       bool // the read failed, and the timer will start another
+	asking       bool // the read is done, and the gateways are asked about a session whose grace has ended meanwhile
 }
 
 // retryAfter is the delay before a failed store operation is tried again.
@@ -208,7 +209,7 @@ func (u *user) handleList(ctx actor.Context) {
 // awaitDevices reports whether an announcement should be delayed because the user may be online without this owner
 // knowing it yet. A new owner waits for a grace period, so that watchers do not see a false Offline.
 func (u *user) awaitDevices(now time.Time) bool {
-	return u.sessions.contested() || now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (u.sessions.count() == 0 || u.record.pending != nil)
+	return u.sessions.contested() || now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (u.sessions.allLeft() || u.record.pending != nil)
 }
 
 // onRecheck applies changes that are due by now, and those of the directory. If m names a tenant, that tenant's policy has changed, so it also
@@ -232,7 +233,7 @@ func (u *user) load(l loading) {
 
 // whileLoading is the behavior of a user whose record is being read. It queues the messages that need the record.
 func (u *user) whileLoading(ctx actor.Context) {
-	switch ctx.Message().(type) {
+	switch m := ctx.Message().(type) {
 	case listLoaded, listStored, subscriptionsLoaded:
 		u.handleList(ctx)
 	case paceTick:
@@ -243,6 +244,11 @@ func (u *user) whileLoading(ctx actor.Context) {
 		u.loading.waiting = append(u.loading.waiting, request{msg: ctx.Message()})
 	case *inquiry:
 		u.sessions.quietTo = 0 // every read ends with a new doubt
+		if u.loading.asking {
+			u.readDirectory()
+			u.onInquiryDone(m)
+			u.endLoading(ctx, u.owner.Now())
+		}
 	case movedOn:
 		u.record.renames.moving = false // followRenames begins anew after the read
 	case cluster.Idle, *messages.Recheck: // discarded, because every read ends with a check for changes and of the views
@@ -267,8 +273,6 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 		return
 	}
 	l := u.loading
-	u.loading = nil
-	u.behavior.Become(u.whenLoaded)
 	u.readDirectory()
 	if l.refresh {
 		u.refreshed(m.user, now)
@@ -278,6 +282,19 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 		}
 		u.become(m.user, now)
 	}
+	if l.asking = !l.refresh && !l.afterFailure && u.sessions.overdue(now); l.asking {
+		u.sessions.doubt(now)
+		u.inquire(now) // the device may have left long ago, so nobody is shown the stored state
+		return
+	}
+	u.endLoading(ctx, now)
+}
+
+// endLoading applies the changes that are due, and handles the queued messages.
+func (u *user) endLoading(ctx actor.Context, now time.Time) {
+	l := u.loading
+	u.loading = nil
+	u.behavior.Become(u.whenLoaded)
 	if l.afterFailure {
 		if u.watchers.deferred != 0 && u.record.version > u.watchers.deferred && !u.awaitDevices(now) {
 			u.watchers.announce(cause{}) // the next commit may fail too

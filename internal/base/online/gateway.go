@@ -35,9 +35,10 @@ func (g *Gateway) Hear(now int64) {
 	}
 }
 
-// LostBy records when another owner has lost the gateway, so that a handover does not begin the grace anew.
+// LostBy records when another owner has lost the gateway, so that a handover keeps a session's deadline. That replaces the
+// time of this owner's first look. Of two losses the later one counts, because the earlier was only a partition.
 func (g *Gateway) LostBy(at int64) {
-	if at > g.heard {
-		g.Lost = min(g.Lost, at)
+	if g.Lost != 0 && (g.heard == 0 || at > g.Lost) {
+		g.Lost, g.heard = at, at
 	}
 }

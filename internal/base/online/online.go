@@ -147,4 +147,10 @@ func Confirms(e presence.Element, f Facts, ended int64) bool {
 	return word.Gateway != "" && !word.Here() && !disproves(max(word.Heard, word.Opened), ended, f)
 }
 
+// Outlasts reports whether a session's gateway, which can no longer refute a guess, was lost well after the other owner had
+// begun the grace. That owner was then only cut off.
+func Outlasts(e presence.Element, f Facts, ended int64) bool {
+	return ended != 0 && StatementOf(e).Here() && disproves(f.GatewayLost-AnswerTime.Milliseconds(), ended, f)
+}
+
 func disproves(heard, ended int64, f Facts) bool { return heard > ended-f.Grace.Milliseconds() }

@@ -33,6 +33,14 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
+func TestGatewayThatWasLostLaterOutlastsAGuess(t *testing.T) {
+	for lost, want := range map[int64]bool{0: false, 101_000: false, 110_000: true} {
+		if got := Outlasts(session(presence.Statement{Gateway: "A"}), Facts{Grace: 15 * time.Second, GatewayLost: lost}, 115_000); got != want {
+			t.Errorf("lost at %d: got %t", lost, got)
+		}
+	}
+}
+
 func TestSignOutIsNotContested(t *testing.T) {
 	bye := presence.Element{Key: modelKey, Stamp: presence.Stamp{Version: 6, Node: 1}, Expires: 85_000}
 	if got, _ := Merge(session(presence.Statement{Gateway: "A"}), bye, time.Minute); got != bye {
@@ -48,6 +56,7 @@ func TestGatewayIsLostOnce(t *testing.T) {
 		want int64
 	}{
 		{func() { g.List(false, 20) }, 20}, {func() { g.List(false, 30) }, 20}, {func() { g.LostBy(10) }, 10},
+		{func() { g.LostBy(25) }, 25}, {func() { g.LostBy(15) }, 25},
 		{func() { g.Hear(40) }, 40}, {func() { g.LostBy(35) }, 40}, {func() { g.List(true, 70) }, 0}, {func() { g.LostBy(80) }, 0},
 		{func() { g.List(true, late-1) }, 0}, {func() { g.List(true, late) }, late}, {func() { g.Hear(late + 1) }, 0},
 	} {

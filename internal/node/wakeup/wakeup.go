@@ -26,8 +26,12 @@ const wakeRate = 2000
 // minWakeRate is the number of users activated per second even when the node is overloaded.
 const minWakeRate = 200
 
-// inSyncEvery is the interval between checks for shards that have finished syncing.
-const inSyncEvery = 5 * time.Second
+// The intervals between checks for shards that have finished syncing. The shorter one applies while a shard has not,
+// because the grace of its stored devices may begin only with the sweep.
+const (
+	inSyncEvery  = 5 * time.Second
+	syncingEvery = time.Second
+)
 
 // Store lists the stored users that need their actors.
 type Store interface {
@@ -80,6 +84,9 @@ func (s *Sweep) Run(ctx context.Context) {
 		}
 		policies = s.wakeWithoutDevice(ctx, &owned, &due, policies)
 		had, wasInSync, handled = owned, inSync, handles
+		if tick.Reset(inSyncEvery); inSync != owned {
+			tick.Reset(syncingEvery)
+		}
 	}
 }
 

@@ -86,7 +86,7 @@ type Commit struct {
 	Wake     time.Time        // when the presence next changes without a request; zero means never
 	Feed     *feed.FeedEntry  // if not nil, State enters the change feed; the store fills in the entry
 	History  []byte           // a history.Record to send to other nodes; the store ignores it
-	Spare    bool             // no caller waits for this copy, so Merge may delay it by SpareDelay
+	Spare    bool             // no client waits for this copy, so the store may delay it by SpareDelay
 }
 
 // Message converts the commit for other nodes and for backups. It omits Feed, History and Spare.
@@ -135,7 +135,7 @@ func (t *Table) Commit(c Commit, done func(error)) {
 		done(err)
 		return
 	}
-	t.writer.Add(&writer.Write{Step: step, Done: done})
+	t.writer.Add(&writer.Write{Step: step, Done: done, Spare: c.Spare})
 }
 
 // commitParts queues a commit that is too large for one transaction. After a crash, only some parts may be stored.
