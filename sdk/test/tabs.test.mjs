@@ -143,12 +143,13 @@ test('input is told to the node at once, then twice a minute at most, and nothin
 test('a pointer counts as input only if it moves', async () => {
   const context = await at.browser.newContext();
   const tab = await open(context, 'carol');
-  const counts = await tab.evaluate(async () => {
-    const { followInput } = await import('/dist/activity.js');
+  const counts = await tab.evaluate(async (server) => {
+    const { connect } = await import('/dist/index.js');
     let reports = 0;
-    followInput(() => reports++);
+    // A new client has not seen the real pointer.
+    connect({ server, token: () => fetch(`${server}/dev/token?user=alice`) }).used = () => reports++;
     return [5, 5, 6].map((screenX) => document.dispatchEvent(new PointerEvent('pointermove', { screenX })) && reports);
-  });
+  }, at.node.url);
   assert.deepEqual(counts, [0, 0, 1]);
   await context.close();
 });
