@@ -88,7 +88,9 @@ func (j *judgement) offlines(h *history, person int) {
 		for v, seen := range views {
 			off, _ := seen.turns()
 			for _, t := range off {
-				if !h.gone(person, t) && !h.partitioned(person, watcher, t) {
+				before, after := h.at(t).watchers[watcher], h.at(t + tick).watchers[watcher] // it may move within the tick
+				partitioned := before.up && h.partitioned(person, before.node, t) || h.partitioned(person, after.node, t)
+				if !h.gone(person, t) && !partitioned {
 					j.report(&j.FalseOfflines, finding{item{view(v), person}, "FALSE OFFLINE", t, watcher, "turns Offline"})
 				}
 			}
@@ -112,8 +114,7 @@ func (h *history) gone(person int, t time.Duration) bool {
 // partitioned reports whether a partition lay between the node that a watcher has at t and a person's device, or all
 // copies of the person, then or within the time of recovery before. An unplugged node is cut off from the devices at
 // others, but its own can move in time.
-func (h *history) partitioned(person, watcher int, t time.Duration) bool {
-	node := h.at(t + tick).watchers[watcher].node
+func (h *history) partitioned(person, node int, t time.Duration) bool {
 	return t-h.last(t, func(m *moment) bool {
 		gateway := m.devices[person].node
 		return m.apart(gateway, node) || m.nodes[node].alone && gateway != node || m.nodes[node].side != 0 && m.stranded[person]
