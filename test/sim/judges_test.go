@@ -201,7 +201,9 @@ func (h *history) knownGone(person int, t time.Duration) bool {
 // unplugged. What its new side still shows is late, but has not been taken back.
 func (h *history) changedSides(watcher int, t time.Duration) bool {
 	node := h.at(t + tick).watchers[watcher].node
-	return t-h.last(t, func(m *moment) bool { return m.apart(m.watchers[watcher].node, node) || m.nodes[node].alone && m.watchers[watcher].node != node }) <= delivery
+	return t-h.last(t, func(m *moment) bool {
+		return m.apart(m.watchers[watcher].node, node) || m.nodes[node].alone && m.watchers[watcher].node != node
+	}) <= delivery
 }
 
 // due returns when a departed device must be offline on its gateway's side.
