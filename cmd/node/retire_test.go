@@ -156,6 +156,26 @@ func TestDrainFailsIfTheMembersThatStayHang(t *testing.T) {
 	}
 }
 
+func TestDrainOfANodeThatIsCutOffFailsEveryTime(t *testing.T) {
+	f := newFleet(t, 5)
+	last := f.nodes[2]
+	for _, m := range f.nodes[:2] {
+		m.Stop(t)
+	}
+	settled(t, f.nodes[2:]...)
+	for _, m := range f.nodes[3:] {
+		m.Pause(t)
+	}
+	last.awaitHealth(t, `n[45] has been dead.*n[45] has been dead`)
+	testkit.Must(t, last.Signal(syscall.SIGTERM))
+	last.wantFailedDrain(t)
+
+	last = f.start("n3") // as systemd does after a failed drain
+	last.awaitHealth(t, `n[45] has been dead.*n[45] has been dead`)
+	testkit.Must(t, last.Signal(syscall.SIGTERM))
+	last.wantFailedDrain(t)
+}
+
 func TestKilledMemberIsReplacedOnceTheOthersHaveCaughtUp(t *testing.T) {
 	f := newFleet(t, 3)
 	f.nodes[1].awaitHealth(t, allWell)

@@ -13,6 +13,7 @@ import (
 
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/topology"
+	"rollcall/internal/admin/health"
 	"rollcall/internal/admin/roster"
 	"rollcall/internal/base/pause"
 	"rollcall/internal/clusterdata"
@@ -81,6 +82,8 @@ func (h *handover) awaitCopies(ctx context.Context) error {
 		table, wait := n.actors.Table(), drainPoll
 		self, joined := table.Member(n.self.ID)
 		switch {
+		case !joined && n.Accepted():
+			return h.checkSilence(began)
 		case !joined:
 			return nil
 		case !self.Leaving: // the announcement has not reached the table yet
@@ -176,40 +179,79 @@ func (h *handover) announce(ctx context.Context, table *topology.Table) {
 // is joining. Otherwise the whole cluster is stopping, unless a member has fallen silent during the drain or most are
 // silent: they may be running on without this node's data.
 func (h *handover) withoutStayers(began time.Time) (over bool, err error) {
-	if addrs := h.node.identity.Applicants(); len(addrs) > 0 {
+	n := h.node
+	if addrs := n.identity.Applicants(); len(addrs) > 0 {
 		// Even one that is stuck may be meant to replace this node, whose disk would be deleted after a drain that succeeds.
 		for i, addr := range addrs {
-			addrs[i] = cmp.Or(h.node.cluster.gossip.NameOf(addr), "a node") + " at " + addr
+			addrs[i] = cmp.Or(n.cluster.gossip.NameOf(addr), "a node") + " at " + addr
 		}
 		h.obstacle = "The drain has waited for new nodes that have not joined: " + strings.Join(addrs, ", ") +
 			`. "rollcall ready" there says why. To stop the whole cluster, stop them too`
 		return false, nil
 	}
-	var silent []string
-	stopping, lost := 0, false
-	for _, p := range h.stores() {
-		switch name := cmp.Or(p.Profile.Name, p.ID); {
-		case p.Leaving:
-			stopping++
-		case p.State == gossip.Dead:
-			silent, lost = append(silent, name), lost || p.Since.After(began)
-		default:
-			h.obstacle = name + " stays, but has not been admitted to the cluster"
+	for _, p := range n.cluster.gossip.Status().Members {
+		if h.stores(p) && !p.Leaving && p.State != gossip.Dead {
+			h.obstacle = cmp.Or(p.Profile.Name, p.ID) + " stays, but has not been admitted to the cluster"
 			return false, nil
 		}
 	}
-	if lost || len(silent) > stopping {
-		h.obstacle = "These members are dead or cut off: " + strings.Join(silent, ", ")
-		return true, errAbandoned
-	}
-	return true, nil
+	return true, h.checkSilence(began)
 }
 
-// stores returns the other members that gossip lists as storing users, except dead ones that have been replaced.
-func (h *handover) stores() []gossip.Peer {
+func (h *handover) stores(p gossip.Peer) bool {
+	return p.ID != h.node.self.ID && p.Roles&topology.Presence != 0
+}
+
+// checkSilence returns errAbandoned if silent members may be running on without this node's data.
+func (h *handover) checkSilence(began time.Time) error {
+	silent := abandoners(h.otherStores(), began)
+	if len(silent) == 0 {
+		return nil
+	}
+	h.obstacle = "These members are dead or cut off: " + strings.Join(silent, ", ")
+	return errAbandoned
+}
+
+// abandoners returns the names of the dead members, unless the others show that the whole cluster is stopping. A member
+// that left before one fell silent shows nothing, because it has left a cluster that went on.
+func abandoners(others []health.Member, began time.Time) (silent []string) {
+	var last time.Time
+	for _, m := range others {
+		if m.State == health.Dead {
+			if silent = append(silent, m.Label()); m.Since.After(last) {
+				last = m.Since
+			}
+		}
+	}
+	stopping := 0
+	for _, m := range others {
+		if m.Live() && m.Leaving || m.State == health.Left && m.Since.After(last) {
+			stopping++
+		}
+	}
+	if last.After(began) || len(silent) > stopping {
+		return silent
+	}
+	return nil
+}
+
+// otherStores returns the other members that store users, except dead ones that have been replaced. It includes those that
+// were gone before this process started, so that a restart does not turn a failed drain into a good one.
+func (h *handover) otherStores() (others []health.Member) {
 	n := h.node
-	return slices.DeleteFunc(n.cluster.gossip.Status().Members, func(p gossip.Peer) bool {
-		replaced := slices.ContainsFunc(n.roster.Members(), func(e roster.Entry) bool { return e.ID == p.ID && e.Replaced })
-		return p.ID == n.self.ID || p.Roles&topology.Presence == 0 || p.State == gossip.Dead && replaced
+	entries, listed := n.roster.Members(), n.cluster.gossip.Status().Members
+	for _, p := range listed {
+		if h.stores(p) {
+			others = append(others, health.Member{ID: p.ID, Name: p.Profile.Name, State: string(p.State), Since: p.Since, Leaving: p.Leaving})
+		}
+	}
+	started := time.UnixMilli(int64(n.self.Incarnation))
+	for _, e := range entries {
+		if e.Stores && !e.Live() && e.Since.Before(started) && !slices.ContainsFunc(listed, func(p gossip.Peer) bool { return p.ID == e.ID }) {
+			others = append(others, e.Member)
+		}
+	}
+	return slices.DeleteFunc(others, func(m health.Member) bool {
+		return m.State == health.Dead && slices.ContainsFunc(entries, func(e roster.Entry) bool { return e.ID == m.ID && e.Replaced })
 	})
 }
