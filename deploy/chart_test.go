@@ -62,6 +62,14 @@ func TestChart(t *testing.T) {
 	}
 }
 
+// helm upgrade --reuse-values takes no defaults from the new chart.
+func TestChartWorksWithTheValuesOfTheLastRelease(t *testing.T) {
+	begin(t)
+	if got, want := render(t, "drain.handoverSeconds=null"), render(t, "drain.delaySeconds=5"); !reflect.DeepEqual(got, want) {
+		t.Errorf("without the values that are new since then, the nodes get other settings:\n%v", got["ConfigMap/rollcall"].at("data"))
+	}
+}
+
 func TestChartShipsTheAlertsAndTheDashboard(t *testing.T) {
 	begin(t)
 	objects := render(t, "fullnameOverride=presence,prometheusRule.enabled=true,prometheusRule.labels.release=monitoring,dashboard.enabled=true")

@@ -11,7 +11,7 @@
   "secrets" "/etc/rollcall/secrets"
   "join" (printf "dns:%s-nodes:7946" (include "rollcall.name" .))
   "drain-delay" (printf "%ds" (int .Values.drain.delaySeconds))
-  "handover-timeout" (printf "%ds" (int .Values.drain.handoverSeconds))
+  "handover-timeout" (printf "%ds" (include "rollcall.handoverSeconds" . | int))
   "drain-timeout" (printf "%ds" (int .Values.drain.timeoutSeconds))
 }}
 {{- $reserved := concat (keys $own) (list "data" "name" "expect-file" "gossip-listen" "peer-listen" "tls-cert" "tls-key" "admin-tls-cert" "admin-tls-key" "page-client-secret-file") }}
@@ -56,4 +56,9 @@
   {{- fail "config.expect must be less than replicas: else no pod is ready while one restarts" }}
 {{- end }}
 {{- merge $own $config | toJson }}
+{{- end }}
+
+{{/* The default of values.yaml is repeated, because helm upgrade --reuse-values from 1.0.0 does not read that file. */}}
+{{- define "rollcall.handoverSeconds" -}}
+{{ dig "handoverSeconds" 90 .Values.drain | int }}
 {{- end }}

@@ -18,7 +18,7 @@ spec:
         checksum/config: {{ omit (include "rollcall.config" . | fromJson) "expect" | toJson | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      terminationGracePeriodSeconds: {{ add .Values.drain.delaySeconds (max .Values.drain.timeoutSeconds .Values.drain.handoverSeconds) 15 }}
+      terminationGracePeriodSeconds: {{ add .Values.drain.delaySeconds (max .Values.drain.timeoutSeconds (include "rollcall.handoverSeconds" .)) 15 }}
       serviceAccountName: {{ include "rollcall.serviceAccount" . | quote }}
       automountServiceAccountToken: {{ .Values.serviceAccount.mountToken }}
       enableServiceLinks: false # service variables would start with ROLLCALL_ and be read as settings
