@@ -45,9 +45,13 @@ func (m *machine) configure(more string) {
 		m.dir, m.host, saveIn(m.t, m.dir, "secret", rand.Text()+rand.Text()), more))
 }
 
-func (m *machine) start(flags ...string) *member {
+func (m *machine) launch(flags ...string) {
 	m.Node = &nodetest.Node{Admin: "http://" + m.host + ":25081"}
 	m.Process, m.Log = nodetest.Background(m.t, nodetest.Command(m.t, append([]string{"serve", "--config", m.config}, flags...)...))
+}
+
+func (m *machine) start(flags ...string) *member {
+	m.launch(flags...)
 	nodetest.AwaitReady(m.t, m.Admin)
 	return &m.member
 }
@@ -149,6 +153,37 @@ admin-token-file: ` + saveIn(t, a.dir, "tokens", rand.Text()))
 	b.awaitHealth(`(?s)"degraded".*cannot be renewed.*ca-key.pem`)
 	saveIn(t, string(c.secrets), secretsdir.AuthorityKey, string(files[secretsdir.AuthorityKey]))
 	b.awaitHealth(`"well"`)
+}
+
+func TestMembersThatHaveLostTheirDisksWaitForTheOthers(t *testing.T) {
+	t.Parallel()
+	a, b, c := newMachine(t), newMachine(t), newMachine(t)
+	a.configure("")
+	a.invite()
+	tool(t, "keys", "create", "reception", "--scope", "read", "--admin", a.start().Admin)
+	testkit.Must(t, b.join(a.invite()))
+	settled(t, &a.member, b.start())
+	testkit.Must(t, c.join(a.invite()))
+	settled(t, &a.member, &b.member, c.start())
+	wipe := func(machines ...*machine) {
+		for _, m := range []*machine{a, b, c} {
+			m.Kill()
+		}
+		for _, m := range machines {
+			testkit.Must(t, os.RemoveAll(m.dir+"/data"))
+			m.launch()
+		}
+	}
+	wipe(b, c)
+	for _, m := range []*machine{b, c} {
+		awaitText(t, func() string { return fmt.Sprint(execute(t.Context(), io.Discard, "ready", "--admin", m.Admin)) }, "may have the cluster's data")
+	}
+	a.start()
+	nodetest.AwaitReady(t, c.Admin)
+	wantParts(t, tool(t, "keys", "list", "--admin", c.Admin), "reception")
+
+	wipe(a, b, c) // now there is nothing to wait for
+	nodetest.AwaitReady(t, c.Admin)
 }
 
 func TestJoinNamesWhatIsWrongAndKeepsTheInvitation(t *testing.T) {

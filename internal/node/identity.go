@@ -27,7 +27,7 @@ func (n *Node) openIdentity(c *Config) error {
 	host := &identityHost{node: n}
 	v := vetting.Config{Host: host, Self: n.self, Dir: c.Store.Dir, Log: c.Log, Now: c.Now}
 	if c.Cluster != nil {
-		host.met = c.Cluster.Met
+		host.met, v.SeedsAreMembers = c.Cluster.Met, c.Cluster.SeedsAreMembers
 		v.Seeds, v.Seeks = strings.Join(c.Cluster.Join, ","), len(c.Cluster.Join)+len(c.Cluster.Met) > 0
 		// Both files came with one release, so a directory that lacks only the roster was never in a cluster.
 		v.NoRoster = len(n.roster.Members()) == 0 && (len(c.UserIDs.Used) == 0 || len(c.Cluster.Met) > 0)

@@ -26,6 +26,9 @@ const (
 var errMembersGone = errors.New("the members that this node has seen are gone, and none has filled it. " +
 	"Start them again, or restart this node to begin a new cluster")
 
+var errSeedsAway = errors.New("this node is empty, and members that do not answer may have the cluster's data. Start them or mend the network. " +
+	`If their disks are lost, restore a backup, or delete their lines in the file "seeds" of each node's --secrets to begin a new cluster`)
+
 // Run applies to the node's cluster or founds it, and follows the other members' identities until ctx is done.
 func (k *Keeper) Run(ctx context.Context) {
 	for {
@@ -74,6 +77,8 @@ func (k *Keeper) step(ctx context.Context) {
 		k.mature(v)
 	case k.sawOthers || own.ID != 0:
 		k.report(errMembersGone, 0)
+	case own.Restored == 0 && k.missesMembers():
+		k.report(errSeedsAway, 0)
 	case k.mayFound(v):
 		k.set(k.found(own))
 		k.cfg.Log.Info("no node that was found has a cluster's data, so a new cluster begins", "identity", k.Identity().ID.String())
@@ -133,6 +138,16 @@ func (k *Keeper) report(err error, cluster lineage.ID) {
 	if k.failure = err; refused && r.Foreign {
 		k.rejected = cluster
 	}
+}
+
+// missesMembers reports whether a known member does not answer. Empty nodes that began a cluster without it would serve
+// revoked users, and their backups would count as complete.
+func (k *Keeper) missesMembers() bool {
+	if !k.cfg.SeedsAreMembers {
+		return false
+	}
+	s := k.cfg.Host.Search()
+	return !s.Tried || len(s.Nodes) < len(s.Addrs)
 }
 
 // mayFound reports whether this node is the one that begins a cluster of new nodes. Several may do so at once, because

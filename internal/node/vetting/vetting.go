@@ -68,6 +68,9 @@ type Config struct {
 	NoRoster bool   // see lineage.Record; it counts only if the directory has no identity yet
 	Log      *slog.Logger
 	Now      func() time.Time
+
+	// SeedsAreMembers means that the seeds are the members of a cluster that exists, as after rollcall join.
+	SeedsAreMembers bool
 }
 
 // Keeper holds a node's identity and judges the other nodes by it. It is safe for concurrent use.
