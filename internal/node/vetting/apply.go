@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -208,7 +207,8 @@ func (k *Keeper) apply(ctx context.Context, v *view, members []topology.Member) 
 	if len(reached) == 0 {
 		return unreachable(members[0])
 	}
-	sponsor, own := reached[rand.IntN(len(reached))], identityOf(v.self)
+	k.turn++
+	sponsor, own := reached[k.turn%len(reached)], identityOf(v.self)
 	d, err := k.ask(ctx, v, sponsor)
 	if err != nil {
 		return err

@@ -88,6 +88,7 @@ type Keeper struct {
 	sawOthers bool      // it has seen an established cluster, so it must not found one
 	retryAt   time.Time
 	filledAt  time.Time
+	turn      int // chooses the member to apply to; each must be asked, or it cannot say why this node is refused
 
 	mu        sync.Mutex
 	record    lineage.Record
@@ -104,6 +105,7 @@ type Keeper struct {
 // seeks no other.
 func Open(c Config) *Keeper {
 	k := &Keeper{cfg: c, wake: make(chan struct{}, 1), warnings: ratelog.New(c.Log, c.Now), visitors: map[string]*visitor{}}
+	k.turn = rand.IntN(1 << 16)
 	stored, err := lineage.Read(c.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		c.Log.Warn("could not read the cluster's identity; the members in the roster will supply it", "error", err)

@@ -107,6 +107,19 @@ func TestNodeWithOtherUserIDsIsRefused(t *testing.T) {
 	})
 }
 
+func TestRefusedNodeAppliesToEachMemberInTurn(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := w.start(w.add(6)...)
+		members[0].rows["data"] = true
+		w.run(time.Second)
+		w.start(w.add(1, func(n *node) { n.claim = "email" })...)
+		w.run(time.Duration(len(members)) * refusalPause)
+		for _, m := range members {
+			w.reports(m, "--accept-user-ids", true)
+		}
+	})
+}
+
 func TestClustersStayApart(t *testing.T) {
 	kinds := map[string]func(w *world, row string) []*node{
 		"new":      func(w *world, row string) []*node { return w.cluster(row) },
