@@ -75,17 +75,11 @@ func (g *Gossip) incomplete() bool {
 		len(g.seeds)+len(g.met) > 0 && g.withoutMembers() || g.hasUnknownSeed() || g.seedsMayBeStale()
 }
 
-// hasUnknownSeed reports whether a seed's IP address belongs to no live member. Such a seed may be a node that has lost
-// its data and now runs as a cluster of its own.
+// hasUnknownSeed reports whether a seed leads to no live member. Such a seed may be a node that has lost its data and
+// now runs as a cluster of its own, or one that this node must go on refusing.
 func (g *Gossip) hasUnknownSeed() bool {
-	known := map[string]bool{g.Addr(): true}
-	for _, p := range g.roster.known() {
-		known[p.Gossip] = known[p.Gossip] || p.live()
-	}
-	return slices.ContainsFunc(g.seeds, func(s seed) bool {
-		ip, err := netip.ParseAddr(s.host)
-		return err == nil && !known[netip.AddrPortFrom(ip.Unmap(), s.port).String()]
-	})
+	s := g.SeedStatus()
+	return !s.Met && len(s.Addrs) > 0
 }
 
 // withoutMembers reports whether no other member of this node's cluster is alive.

@@ -77,6 +77,23 @@ func TestWipedSeedIsFoundByTheOtherMembers(t *testing.T) {
 	together(t, second, third, first)
 }
 
+// No member knows the address, so only the seeds lead there.
+func TestSeedThatStartsLaterIsFound(t *testing.T) {
+	testkit.Slow(t)
+	late := startReal(t, 0, nil)
+	at := late.Addr()
+	testkit.Must(t, late.Close())
+	first, file := startReal(t, 1, nil), filepath.Join(t.TempDir(), "seeds")
+	testkit.Must(t, os.WriteFile(file, []byte(at+"\n"+first.Addr()), 0o600))
+	second := startReal(t, 2, func(c *Config, _ *tuning) { c.Join = []string{"file:" + file} })
+	together(t, first, second)
+	if !second.incomplete() {
+		t.Fatal("the search has ended while a seed is missing")
+	}
+	together(t, first, second, startReal(t, 3, func(c *Config, _ *tuning) { c.Bind = at }))
+	testkit.Eventually(t, "the search ends", func() bool { return !second.incomplete() })
+}
+
 func TestFileOfMembersIsOnlyAHint(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "members")
 	if got := Met(file); len(got) != 0 {
