@@ -56,7 +56,7 @@ func (n *Node) twinConditions() (results []condition.Result) {
 	return results
 }
 
-// vettedRoster keeps the table from being ready while the node waits for the rows of the cluster that it has found.
+// vettedRoster keeps the table from being ready while the node yields to another cluster.
 type vettedRoster struct {
 	*roster.Roster
 	identity *vetting.Keeper

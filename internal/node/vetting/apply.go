@@ -57,7 +57,7 @@ func (k *Keeper) step(ctx context.Context) {
 	v, own := k.view(), k.Identity()
 	k.observe(ctx, v)
 	obstacle := k.obstacle(v)
-	k.yielding.Store(obstacle != nil && own.Filled && !own.Established())
+	k.yielding.Store(obstacle != nil && own.Filled && (!own.Established() || k.superseded(v) != nil))
 	if _, refused := errors.AsType[*refusal](obstacle); refused {
 		k.warnings.Warn("seeds", "this node is refused, and serves nobody", "error", obstacle)
 	} else if obstacle != nil && !k.meeting() {

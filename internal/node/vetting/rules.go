@@ -62,8 +62,8 @@ const (
 	emptyRemedy    = "start each once with --reset-data, which moves its data aside"
 	strangerRemedy = "If these are two clusters, give each its own --cluster name, and check --join. If nodes have lost their disks " +
 		"and begun anew, keep the disks of the older cluster: stop all nodes of the newer one, then " + emptyRemedy + "."
-	restoreRemedy = "To keep the cluster's present data, stop the restored node, and start it once with --reset-data or restore into a new directory " +
-		"without --replace. To go back to the backup, first stop all nodes with a directory from before the restore, then " + emptyRemedy + "."
+	restoreRemedy = "If that restore was meant, stop all nodes with a directory from before it, then " + emptyRemedy + ". " +
+		"If it was a mistake, stop the restored node, and start it once with --reset-data or restore into a new directory without --replace."
 )
 
 // refusal says why two nodes do not work together, and what to do.

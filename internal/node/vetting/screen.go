@@ -168,8 +168,8 @@ func (k *Keeper) Ready() error {
 	return k.obstacle(k.view())
 }
 
-// Yielding reports whether this node has served by itself, and now waits to be filled by the cluster that it has found.
-// It takes no lock.
+// Yielding reports whether this node has served, and must no longer do so: it waits to be filled by the cluster that it has
+// found, or a restore has replaced its data. It takes no lock.
 func (k *Keeper) Yielding() bool { return k.yielding.Load() }
 
 func (k *Keeper) obstacle(v *view) error {
@@ -208,19 +208,21 @@ func (k *Keeper) expects(members []topology.Member) bool {
 	return !k.awaitsSeed() || slices.ContainsFunc(members, func(m topology.Member) bool { return slices.Contains(s.Nodes, m.ID) })
 }
 
-// superseded returns a refusal if this node is starting, and has learned that its cluster has gone back in time. That
-// is not so if a member has run through the restore, or if this node has members and the restore may be another cluster's.
+// superseded returns a refusal if this node has learned that its cluster has gone back in time. That is not so if a member
+// has run through the restore, or if this node has members and the restore may be another cluster's. A node that already
+// serves stops only for a cluster that has begun in the place of its own.
 func (k *Keeper) superseded(v *view) *refusal {
 	k.mu.Lock()
 	started := k.started
 	k.mu.Unlock()
 	for _, x := range k.refused(v) {
-		if started || x.standing != superseder || slices.ContainsFunc(v.fellows, func(m topology.Member) bool { return ranThrough(m, x.Member) }) {
+		if x.standing != superseder || slices.ContainsFunc(v.fellows, func(m topology.Member) bool { return ranThrough(m, x.Member) }) {
 			continue
 		}
 		s, theirs := k.cfg.Host.Search(), identityOf(x.Member)
+		replaces := theirs.Replaces(identityOf(v.self))
 		seeded := slices.Contains(s.Addrs, x.gossip) || slices.Contains(s.Nodes, x.ID)
-		if len(v.fellows) == 0 || theirs.Replaces(identityOf(v.self)) || theirs.Filled && seeded {
+		if started && theirs.Filled && replaces && !ranThrough(v.self, x.Member) || !started && (len(v.fellows) == 0 || replaces || theirs.Filled && seeded) {
 			return x.refusal
 		}
 	}
@@ -255,7 +257,7 @@ func (k *Keeper) Conditions() []condition.Result {
 	}
 	k.mu.Unlock()
 	if k.awaitsSeed() && !k.meeting() {
-		results[1] = condition.Part{Check: "members"}.Warning("Start the missing nodes, or remove their addresses from --join.",
+		results[1] = condition.Part{Check: "members"}.Warning("Start the missing nodes, or remove their addresses from --join or from the file that it names.",
 			"This cluster is new, and has never met all of its seeds (%s). If one of them has earlier data, that is missing here.", k.cfg.Seeds)
 	}
 	refused := k.refused(v)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -250,6 +251,36 @@ func TestTwoOldDirectoriesDoNotServeBesideTheRestoredOne(t *testing.T) {
 	})
 }
 
+func TestOldDirectoriesThatStartFirstStopServing(t *testing.T) {
+	inWorld(t, func(w *world) {
+		retired := each(w.cluster("mistake"), stopped)
+		retired[0].restore(true)
+		restored := w.start(retired[0], w.add(1)[0])
+		retired = w.start(each(retired[1:], in(1))...)
+		w.one("mistake", retired...)
+
+		each(retired, in(0))
+		w.run(time.Second)
+		w.one("backup", restored...)
+		for _, n := range retired {
+			if err := n.Ready(); !n.Yielding() || !strings.Contains(fmt.Sprint(err), "from before") {
+				t.Errorf("%s still serves, and says %v", n.self.ID, err)
+			}
+		}
+	})
+}
+
+func TestRestoreByMistakeDoesNotStopTheMembersThatRanThroughIt(t *testing.T) {
+	inWorld(t, func(w *world) {
+		nodes := w.cluster("data")
+		nodes[0].restore(true)
+		nodes[0].seedless, nodes[1].up = true, false
+		w.start(nodes[0])
+		w.one("data", nodes[2])
+		w.one("data", w.start(nodes[1])[0], nodes[2])
+	})
+}
+
 func TestEveryMachineMayBeRestored(t *testing.T) {
 	inWorld(t, func(w *world) {
 		nodes := each(w.cluster("mistake"), stopped)
@@ -342,7 +373,7 @@ func TestMembersRestartBesideANodeThatWasRestoredByMistake(t *testing.T) {
 	inWorld(t, func(w *world) {
 		nodes := w.cluster("data")
 		nodes[0].restore(true)
-		w.out("To keep the cluster's present data", w.start(nodes[0])...)
+		w.out("If it was a mistake", w.start(nodes[0])...)
 		w.start(nodes[1])
 		w.one("data", nodes[1:]...)
 	})
