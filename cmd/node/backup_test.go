@@ -477,5 +477,31 @@ func TestRetentionKeepsWhatTheNewBackupMayLack(t *testing.T) {
 	old.must(os.WriteFile(dir+"/rollcall-21000101T000000Z.backup", []byte("damaged"), 0o600))
 	old.has(backUp(old, 2), "is damaged, and does not count.*\n3$")
 	old.has(backUp(old, 1), "removed.*\n1$")
-	old.has(backUp(anew, 1), "is kept, because the cluster may have lost its data.*\n2$")
+	complete, _ := filepath.Glob(dir + "/*.backup")
+	old.must(os.Link(complete[0], dir+"/rollcall-20200101T000000Z-incomplete.backup"))
+	old.has(backUp(anew, 1), "(?s)is kept, because the cluster may have lost its data.*is kept.*\n3$")
+
+	for _, login := range []string{"alice", "bob", "carol"} { // the new cluster outgrows the old one
+		anew.has(anew.answer("POST", "/v1/publish", anew.User(t, login), busyCall), "^200")
+	}
+	old.has(backUp(anew, 1), "(?s)is kept.*is kept.*\n3$")
+}
+
+func TestReapplyWarnsOfAnotherClustersData(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	production, staging := operate(t, "", nil), operate(t, dir+"/staging-data", nil)
+	backedUp(t, backupcmd.Backup{Admin: []string{production.Admin}, Output: dir + "/monday"})
+	backedUp(t, backupcmd.Backup{Admin: []string{production.Admin}, Output: dir + "/tuesday"})
+	backedUp(t, backupcmd.Backup{Admin: []string{staging.Admin}, Output: dir + "/staging"})
+	staging.must(staging.Close())
+	for newer, want := range map[string]bool{"tuesday": false, "staging": true, "staging-data": true} {
+		var said strings.Builder
+		r := backupcmd.Restore{Data: t.TempDir(), Files: []string{dir + "/monday"}, Reapply: []string{filepath.Join(dir, newer)}}
+		testkit.Must(t, r.Run(t.Context(), io.Discard, &said))
+		if strings.Contains(said.String(), "may be another cluster's") != want {
+			t.Errorf("--reapply %s says:\n%s", newer, &said)
+		}
+	}
 }

@@ -97,8 +97,11 @@ func TestDirectoryOfBackupsStandsForOneThatHasTheData(t *testing.T) {
 	old.has(after(old, 2001), `in the future\n.*backup is \S+-2001`)
 	old.has(after(anew, 2002), `(?s)-2002\S+ is passed over.*backup is \S+-2001`)
 	publish(anew, "alice")
-	old.has(after(anew, 2003), `-2003\S+ has less than \S+-2001`)
-	old.has(after(wentBack, 2004), `backup is \S+-2004`)
+	old.has(after(anew, 2003), `-2003\S+ may lack the data of \S+-2001`)
+	publish(anew, "bob")
+	publish(anew, "carol")
+	old.has(after(anew, 2004), `-2004\S+ may lack the data of \S+-2001`)
+	old.has(after(wentBack, 2005), `backup is \S+-2005`)
 }
 
 // Two nodes whose backups are merged stand for the sides of a partition.

@@ -204,7 +204,7 @@ func (n *Node) openRoster(c *Config) {
 		n.roster.SetKnown()
 		return
 	}
-	n.roster = roster.Open(filepath.Join(c.Store.Dir, "roster"), c.Log)
+	n.roster = roster.Open(filepath.Join(c.Store.Dir, roster.FileName), c.Log)
 }
 
 // openDirectory loads the tenants' directories. In development mode they are on unless they were turned off.

@@ -35,6 +35,9 @@ type Roster struct {
 	failing bool       // the last attempt to write the file has failed
 }
 
+// FileName is the name of the roster in a data directory.
+const FileName = "roster"
+
 // Open returns the roster of the node's last run. A file that cannot be read is logged and begun anew. Without a file
 // name, the roster is kept only in memory.
 func Open(file string, log *slog.Logger) *Roster {

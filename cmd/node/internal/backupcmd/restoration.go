@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +18,7 @@ import (
 	"rollcall/cmd/node/internal/backupcmd/backupfile"
 	"rollcall/cmd/node/internal/backupcmd/reapply"
 
+	"rollcall/internal/admin/roster"
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/directory/source/scim"
 	"rollcall/internal/replicated/restores"
@@ -216,12 +219,31 @@ func checkNewer(name string, parts, restored []backupfile.Part) error {
 	return nil
 }
 
+// membersOf returns the ids of the nodes that the parts of a backup name.
+func membersOf(parts []backupfile.Part) (ids []string) {
+	for _, p := range parts {
+		if ids = append(ids, nodeID(p.Node)); p.Coverage != nil {
+			ids = slices.AppendSeq(ids, maps.Keys(p.Coverage.Stores))
+		}
+	}
+	return ids
+}
+
+// warnOfStranger reports newer data that has no member in common with the backup. That is no error, because all machines may
+// have been replaced in between.
+func warnOfStranger(name string, members []string, restored []backupfile.Part, m *display.Progress) {
+	if !slices.ContainsFunc(membersOf(restored), func(id string) bool { return slices.Contains(members, id) }) {
+		m.Printf("! --reapply %s names no node of the backup, so it may be another cluster's. If it is, restore again with the right data", name)
+	}
+}
+
 // scanNewer adds to l a data directory, a backup, or the newest backup in a directory of backups. It reports and returns
 // the time up to which that data is known to reach.
 func (r restoration) scanNewer(ctx context.Context, in *backupfile.Inputs, name string, l *newerData, restored []backupfile.Part, m *display.Progress) (time.Time, error) {
 	if _, err := os.Stat(filepath.Join(name, "identity")); err == nil {
-		last, err := scanStore(ctx, name, l)
+		last, members, err := scanStore(ctx, name, l)
 		if err == nil {
+			warnOfStranger(name, members, restored, m)
 			m.Printf("--reapply %s: its last change to a user or revocation is from %s", name, cmp.Or(display.Time(last), "no known time"))
 		}
 		return last, err
@@ -237,6 +259,7 @@ func (r restoration) scanNewer(ctx context.Context, in *backupfile.Inputs, name 
 	if err != nil {
 		return time.Time{}, err
 	}
+	warnOfStranger(backupfile.Label(name), membersOf(parts), restored, m)
 	taken := slices.MinFunc(parts, byTime).Taken // a backup is complete only up to its first snapshot
 	m.Printf("--reapply %s: a backup as of %s", backupfile.Label(name), display.Time(taken))
 	if c := judgeScanned(parts); c.Judged() && !c.Complete() {
@@ -263,12 +286,12 @@ func datingVisitor(l *newerData, recency *reapply.Recency) backupfile.Visitor {
 	}
 }
 
-// scanStore adds the data directory of a stopped node to l, and returns the time of the last change in it. The times of
-// its files would not do, because every command that opens the store changes them.
-func scanStore(ctx context.Context, dir string, l *newerData) (time.Time, error) {
+// scanStore adds the data directory of a stopped node to l, and returns the time of the last change in it and the members
+// that it knows. The times of its files would not do, because every command that opens the store changes them.
+func scanStore(ctx context.Context, dir string, l *newerData) (last time.Time, members []string, err error) {
 	s, err := persistence.OpenExisting(persistence.Config{Dir: dir, Ballast: -1, Fatal: func(error) {}})
 	if err != nil {
-		return time.Time{}, err
+		return last, nil, err
 	}
 	r, w := io.Pipe()
 	go func() {
@@ -276,6 +299,10 @@ func scanStore(ctx context.Context, dir string, l *newerData) (time.Time, error)
 		w.CloseWithError(err)
 	}()
 	recency := reapply.Recency{Now: time.Now()}
-	_, err = backupfile.Scan(ctx, r, datingVisitor(l, &recency))
-	return recency.Last, errors.Join(err, r.Close(), s.Close()) // closing the pipe ends the backup, for which the store waits
+	parts, err := backupfile.Scan(ctx, r, datingVisitor(l, &recency))
+	members = membersOf(parts)
+	for _, e := range roster.Open(filepath.Join(dir, roster.FileName), slog.New(slog.DiscardHandler)).Members() {
+		members = append(members, e.ID)
+	}
+	return recency.Last, members, errors.Join(err, r.Close(), s.Close()) // closing the pipe ends the backup, for which the store waits
 }

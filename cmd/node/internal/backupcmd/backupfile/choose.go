@@ -38,7 +38,7 @@ func (in *Inputs) Choose(ctx context.Context, name, cluster string, tell func(fo
 			return chosen, ctx.Err()
 		case !latest.mayLackDataOf(old) || latest.continues(old):
 		case latest.hasUsers():
-			return "", fmt.Errorf("the newest backup, %s, has less than %s, and its nodes may have begun with empty disks: name one of the files, or both to merge them", chosen, f.path)
+			return "", fmt.Errorf("the newest backup, %s, may lack the data of %s, since its nodes may have begun with empty disks: name one of the files, or both to merge them", chosen, f.path)
 		default:
 			tell("! %s is passed over, because it has no users and its nodes may have begun with empty disks", chosen)
 			chosen, latest = f.path, &old
@@ -63,12 +63,18 @@ func (in *Inputs) examine(ctx context.Context, path string) (c content) {
 	if info, err := os.Stat(path); err == nil {
 		c.bytes = info.Size()
 	}
+	c.parts, _ = in.Scan(ctx, path, c.dating())
+	return c
+}
+
+// dating returns a visitor that sets c.oldest.
+func (c *content) dating() Visitor {
 	note := func(ms int64) {
 		if t := time.UnixMilli(ms); ms > 0 && (c.oldest.IsZero() || t.Before(c.oldest)) {
 			c.oldest = t
 		}
 	}
-	c.parts, _ = in.Scan(ctx, path, Visitor{
+	return Visitor{
 		User: func(u persistence.Commit) {
 			for _, e := range u.Elements {
 				note(e.Stamp.Version.Millis())
@@ -80,8 +86,7 @@ func (in *Inputs) examine(ctx context.Context, path string) (c content) {
 				note(time.UnixMicro(int64(r.Version)).UnixMilli())
 			}
 		},
-	})
-	return c
+	}
 }
 
 // continues reports whether c has data from before old was taken, as after a restore or a move to other machines.

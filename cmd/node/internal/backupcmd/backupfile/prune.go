@@ -37,7 +37,7 @@ func (d *Directory) Prune(ctx context.Context, written string, keep int, tell fu
 			if others++; damage != nil {
 				tell("! %s is damaged, and does not count: %v", f.path, damage)
 			}
-		case good && latest.mayLackDataOf(old):
+		case damage == nil && latest.mayLackDataOf(old):
 			tell("! %s is kept, because the cluster may have lost its data since. If it has not, remove the file", f.path)
 		default:
 			if err := os.Remove(f.path); err != nil {
@@ -53,7 +53,7 @@ func (d *Directory) Prune(ctx context.Context, written string, keep int, tell fu
 type content struct {
 	bytes  int64
 	parts  []Part    // nil if the backup is encrypted
-	oldest time.Time // of the oldest write in it; set only by Inputs.examine
+	oldest time.Time // of the oldest write in it
 }
 
 func inspect(ctx context.Context, path string) (c content, err error) {
@@ -69,12 +69,13 @@ func inspect(ctx context.Context, path string) (c content, err error) {
 	if c.bytes = info.Size(); c.bytes == 0 {
 		return c, errors.New("it is empty")
 	} else if !strings.HasSuffix(path, ".age") {
-		c.parts, err = Scan(ctx, bufio.NewReader(f), Visitor{})
+		c.parts, err = Scan(ctx, bufio.NewReader(f), c.dating())
 	}
 	return c, err
 }
 
 // mayLackDataOf reports whether c may be a backup of nodes that have begun anew, which cannot know that they lack anything.
+// They are other nodes than those of old, and have less data or none from that time.
 func (c content) mayLackDataOf(old content) bool {
 	if c.parts == nil || old.parts == nil {
 		return c.bytes < old.bytes/2
@@ -88,5 +89,5 @@ func (c content) mayLackDataOf(old content) bool {
 	for _, p := range c.parts {
 		has += p.Users
 	}
-	return has < had || c.bytes < old.bytes
+	return has < had || c.bytes < old.bytes || had > 0 && !c.continues(old)
 }
