@@ -292,7 +292,10 @@ func secondMember(c *client, dir string) {
 	report := func() object { return c.call(200, "operator", "GET /admin/v1/cluster?of=alice", "") }
 	first := report()
 	second := startNode(c.t, dir, "second", "--cluster=contract", "--gossip-listen=127.0.0.1:0", "--join="+first["gossip"].(object)["addr"].(string))
-	testkit.Eventually(c.t, "the node has a peer", func() bool { return len(report()["peers"].([]any)) > 0 })
+	testkit.Eventually(c.t, "the node has joined", func() bool {
+		r := report() // a node is a peer before it is a member
+		return len(r["peers"].([]any)) > 0 && len(r["members"].([]any)) > 1
+	})
 	testkit.Must(c.t, second.Close())
 	testkit.Eventually(c.t, "the member has left", func() bool {
 		for _, m := range report()["members"].([]any) {
