@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -85,14 +87,14 @@ func TestBackoffGrowsAndResetsAfterSuccess(t *testing.T) {
 			if refusals.Add(1) > 7 {
 				return false
 			}
-			http.Error(w, "not yet", http.StatusBadGateway)
+			http.Error(w, `{"error":{"code":"overloaded"}}`, http.StatusServiceUnavailable)
 			return true
 		}
 		var pauses []time.Duration
 		cfg := n.config()
 		cfg.OnState = func(s client.State) {
 			if s.Status == client.Waiting {
-				pauses = append(pauses, s.Retry.Sub(s.Since)-time.Second) // less the second of a 502
+				pauses = append(pauses, s.Retry.Sub(s.Since)-time.Second) // less the second of a 503
 			}
 		}
 		n.start(cfg)
@@ -113,6 +115,46 @@ func TestBackoffGrowsAndResetsAfterSuccess(t *testing.T) {
 		n.welcomed("s1", true)
 		if d := time.Since(began); d != time.Second {
 			t.Errorf("back after %s, want the first pause again", d)
+		}
+	})
+}
+
+// A longer wait could outlast the grace period, which begins anew when the nodes are back.
+func TestBackoffStaysShortEarlyInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		var down atomic.Bool
+		n.refuse = func(w http.ResponseWriter) bool {
+			if down.Load() {
+				http.Error(w, "no server", http.StatusBadGateway)
+			}
+			return down.Load()
+		}
+		var mu sync.Mutex
+		var waits []time.Duration
+		n.start(client.Jitter(n.config(), func(most time.Duration) time.Duration {
+			mu.Lock()
+			defer mu.Unlock()
+			waits = append(waits, most/time.Second)
+			return most
+		}))
+		p, _ := n.welcomed("s1", false)
+		want := slices.Concat([]time.Duration{1, 2, 4}, slices.Repeat([]time.Duration{8}, 21), []time.Duration{16, 30})
+		for outage := range 2 {
+			time.Sleep(11 * time.Second)
+			mu.Lock()
+			waits = nil
+			mu.Unlock()
+			down.Store(true)
+			p.drop()
+			time.Sleep(4 * time.Minute)
+			down.Store(false)
+			p, _ = n.welcomed("s1", true)
+			mu.Lock()
+			if !slices.Equal(waits[:min(len(waits), len(want))], want) {
+				t.Errorf("outage %d: the waits are %d s", outage, waits)
+			}
+			mu.Unlock()
 		}
 	})
 }

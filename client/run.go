@@ -25,6 +25,10 @@ import (
 const (
 	minBackoff = time.Second
 	maxBackoff = 30 * time.Second
+	// Attempts that reach no node raise the count of tries only to outageTries, and then outageRepeats of them do not count.
+	// So early in an outage the back-off stays at 8 s, and ends within the grace period that begins when the nodes are back.
+	outageTries   = 3
+	outageRepeats = 20
 	// settled is how long a connection must last to reset the failure count and the back-off. A shorter connection caps
 	// the back-off at about the remainder of this time.
 	settled = 10 * time.Second
@@ -37,7 +41,7 @@ const (
 
 // run reconnects until the client is closed or fails permanently.
 func (c *Client) run() {
-	tries, failures, refusals := 0, 0, 0
+	tries, repeats, failures, refusals := 0, 0, 0, 0
 	for {
 		lasted, h, err := c.connect()
 		if cause := context.Cause(c.ctx); cause != nil {
@@ -48,7 +52,7 @@ func (c *Client) run() {
 			return
 		}
 		if lasted >= settled {
-			failures, refusals = 0, 0
+			repeats, failures, refusals = 0, 0, 0
 		}
 		tries = triesAfter(tries, lasted, err)
 		e := endingOf(err)
@@ -69,8 +73,21 @@ func (c *Client) run() {
 			c.session.id = "ended" // no node resumes it, but each knows by it that the client has states
 		}
 		c.pause(c.route(e, h, tries), err, refusals)
-		tries++
+		if tries >= outageTries && repeats < outageRepeats && lasted == 0 && reachedNoNode(err) {
+			repeats++
+		} else {
+			tries++
+		}
 	}
+}
+
+// reachedNoNode reports whether an attempt has failed in the network or at a proxy.
+func reachedNoNode(err error) bool {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return strings.HasPrefix(e.Code, "http_5")
+	}
+	_, closed := errors.AsType[*Closed](err)
+	return !closed && !errors.Is(err, errNoToken)
 }
 
 // backoff returns the maximum delay before the next attempt. The actual delay is chosen at random below it, so that the

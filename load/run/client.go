@@ -92,6 +92,7 @@ type client struct {
 	retryAt       *[]moment // when each target's Retry-After ends; nil until a node has sent one
 	displacedBy   int16     // 1-based number of the fault that the device has not recovered from, or 0
 	attempts      uint8
+	repeats       uint8 // attempts that have reached no node, and do not count
 	stage         stage
 	slow          slowness // constant once the run has begun
 	state         population.State
@@ -324,6 +325,7 @@ func (c *client) failed(err error) {
 		next = c.run.router.nextTarget(c.target)
 	}
 	c.retryLater(next, retryAfter(err))
+	c.discountOutage(retryAfter(err) > 0)
 }
 
 // connectionEnded handles an unexpected end of the connection. c.mu must be held.

@@ -221,7 +221,17 @@ const (
 	minBackoff = time.Second
 	maxBackoff = 30 * time.Second
 	settled    = 10 * time.Second // a connection that lasted this long resets the back-off
+
+	outageTries   = 3  // attempts that reach no node count only up to this number,
+	outageRepeats = 20 // until there have been so many more
 )
+
+// discountOutage takes back the count of a failed attempt early in an outage; c.mu is held.
+func (c *client) discountOutage(refused bool) {
+	if !refused && c.attempts > outageTries && c.repeats < outageRepeats {
+		c.attempts, c.repeats = c.attempts-1, c.repeats+1
+	}
+}
 
 // backoff returns the upper bound of the random wait after a number of attempts.
 func backoff(attempts uint8) time.Duration { return min(minBackoff<<min(attempts, 10), maxBackoff) }
@@ -233,6 +243,9 @@ func (c *client) reduceBackoff(now time.Time) {
 	}
 	for left := settled - c.since(c.welcomedAt, now); c.attempts > 0 && backoff(c.attempts-1) >= left; {
 		c.attempts--
+	}
+	if c.attempts == 0 {
+		c.repeats = 0
 	}
 }
 

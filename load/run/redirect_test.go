@@ -127,6 +127,24 @@ func TestRepeatedMoveBacksOff(t *testing.T) {
 	}
 }
 
+func TestOnlyRefusalsLengthenTheBackoffEarlyInAnOutage(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		failures int
+		refused  bool
+		want     time.Duration
+	}{{23, false, 8 * time.Second}, {24, false, 16 * time.Second}, {4, true, 16 * time.Second}} {
+		var c client
+		for range tt.failures {
+			c.attempts++
+			c.discountOutage(tt.refused)
+		}
+		if got := backoff(c.attempts); got != tt.want {
+			t.Errorf("%+v: the back-off is %s", tt, got)
+		}
+	}
+}
+
 // As in the SDKs, the refusals of a login do not lengthen the back-off after a later move.
 func TestMoveOfASettledConnectionResetsTheBackoff(t *testing.T) {
 	t.Parallel()

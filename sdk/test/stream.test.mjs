@@ -229,14 +229,14 @@ test('with stay it comes back to its own address when a node that goes away says
   assert.deepEqual(script.urls, ['wss://one.test/v1/stream', 'wss://one.test/v1/stream']);
 });
 
-test('waits a random part of 1, 2, 4 .. 30 s between attempts', async () => {
+test('waits a random part of 1, 2, 4 .. 30 s between attempts, and of 8 s early in an outage', async () => {
   const { client, script } = await scripted();
   const waits = [];
   client.on('state', ({ retryAt }) => retryAt && waits.push(retryAt - Date.now()));
   script.up = false;
   script.socket.end(1006);
-  await pass(31_000);
-  assert.deepEqual(waits, [500, 1000, 2000, 4000, 8000, 15_000, 15_000]);
+  await pass(111_000);
+  assert.deepEqual(waits, [500, 1000, 2000, ...Array(21).fill(4000), 8000, 15_000, 15_000]);
 });
 
 test('ignores frames, fields and users that it does not know', async () => {
