@@ -281,3 +281,26 @@ func (s *shards) keptCount() int {
 	defer s.mu.Unlock()
 	return s.kept
 }
+
+// The holder of a shard sends its own messages for rooms to the owner too, although it still serves the shard.
+func TestMessageForARoomDoesNotBeginAHandover(t *testing.T) {
+	inNetwork(t, func(t *testing.T, w *network) {
+		a, b, _ := w.blockedHandover()
+		u := userOf(t, func(u presence.UserID) bool { return b.shards.of(u.Shard()) == stateWaiting })
+		room := Address{Kind: RoomKind, ID: u}
+		testkit.Must(t, a.Tell(room, &messages.Publish{Id: 1}))
+		time.Sleep(100 * time.Millisecond)
+		if !w.has(room, 1) {
+			t.Error("the room's message waits for the handover")
+		}
+		if node, err := b.read(u, time.Second); node != "a" {
+			t.Errorf("a user of the same shard was served by %q: %v", node, err)
+		}
+		time.Sleep(importTime)
+		if s := b.shards.of(u.Shard()); s != stateWaiting {
+			t.Errorf("the owner has state %d while the holder still serves the shard", s)
+		}
+		close(a.block)
+		w.settled("a", "b")
+	})
+}

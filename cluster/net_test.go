@@ -99,10 +99,11 @@ func (w *network) add(id string, incarnation uint64) *testNode {
 	}
 	n.self.Incarnation = incarnation
 	n.wheel.Start(w.t.Context())
+	spawn := func(a Address, m *Mailbox) actor.Actor { return newCounted(n, a, m) }
 	n.Node = NewNode(Config{
 		Self: n.self, Joining: true, Log: slog.New(slog.DiscardHandler), Wheel: n.wheel, Now: time.Now,
 		Registerer: prometheus.NewRegistry(),
-		Spawn:      map[Kind]Spawn{UserKind: func(a Address, m *Mailbox) actor.Actor { return newCounted(n, a, m) }},
+		Spawn:      map[Kind]Spawn{UserKind: spawn, RoomKind: spawn},
 		Replicas:   replicas{n},
 		Hooks: Hooks{
 			Changed: func(c Change) { n.mu.Lock(); n.told = append(n.told, c); n.mu.Unlock() },

@@ -258,7 +258,11 @@ func (n *Node) routeHere(p *packet, shard uint16) error {
 			return err
 		}
 	case stateWaiting:
-		if holder := n.shards.holder(shard, p.from); holder != "" {
+		from := p.from
+		if p.to.Kind == RoomKind {
+			from = "" // a holder sends these to the owner while it still serves the shard
+		}
+		if holder := n.shards.holder(shard, from); holder != "" {
 			// The member that still holds the shard is suspected, so this node is about to stop waiting for it. Try
 			// again shortly.
 			if n.suspects.has(holder) {
