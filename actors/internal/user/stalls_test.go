@@ -3,8 +3,11 @@ package user_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	. "rollcall/actors/internal/actortest"
+	"rollcall/internal/testkit"
+	"rollcall/persistence"
 	"rollcall/presence"
 )
 
@@ -25,5 +28,25 @@ func TestFirstSnapshotAfterAStopWaitsForTheStore(t *testing.T) {
 		}
 		s.Release()
 		d.Wants(Alice, presence.Busy, presence.ActInACall)
+	})
+}
+
+// lateStore reads a user at once, and answers a second later.
+type lateStore struct{ *MemoryStore }
+
+func (s lateStore) Load(u presence.UserID, done func(persistence.Loaded, error)) {
+	s.MemoryStore.Load(u, func(l persistence.Loaded, err error) { time.AfterFunc(time.Second, func() { done(l, err) }) })
+}
+
+func TestUserThatWasLoadingDuringAStopIsReadAgain(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		w.Backing.Store = lateStore{m}
+		testkit.Must(t, OwnerOf(w.System).Wake(Alice))
+		synctest.Wait()
+		m.Stores(t, Alice, w.Busy()) // as another node does during the stop
+		EnvOf(w.System).Stalls.Total.Add(1)
+		if got := w.MustRead(Bob, Alice).State.Availability; got != presence.Busy {
+			t.Errorf("a read after the stop shows %v", got)
+		}
 	})
 }

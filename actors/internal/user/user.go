@@ -83,7 +83,7 @@ type (
 
 // Spawn creates the actor of a user.
 func (o *Owner) Spawn(a cluster.Address, m *cluster.Mailbox) actor.Actor {
-	u := &user{owner: o, mailbox: m, stalls: o.Stalls.Count()}
+	u := &user{owner: o, mailbox: m}
 	u.record = record{env: o.Env, writes: o.Writes, id: a.ID}
 	u.devices = devices{record: &u.record, gateways: &o.gateways}
 	u.sessions = sessions{record: &u.record, holders: &o.holders}
@@ -224,7 +224,7 @@ func (u *user) onRecheck(m *messages.Recheck) {
 }
 
 func (u *user) load(l loading) {
-	u.loading, u.joins = &l, u.owner.joins.Load()
+	u.loading, u.stalls, u.joins = &l, u.owner.Stalls.Count(), u.owner.joins.Load()
 	u.behavior.Become(u.whileLoading)
 	u.owner.load(u.record.id, func(l persistence.Loaded, err error) {
 		u.mailbox.PostOwn(loadDone{l, err})
@@ -362,14 +362,9 @@ func (u *user) retry(now time.Time) {
 }
 
 // refresh starts to read the user again if the process has stalled since the last read. Another node may have changed
-// the user in the meantime.
+// the user in the meantime. A read in progress may be from before the stall, so its queued messages check again.
 func (u *user) refresh() {
-	stalls := u.owner.Stalls.Count()
-	if u.stalls == stalls {
-		return
-	}
-	u.stalls = stalls
-	if u.loading == nil {
+	if u.loading == nil && u.stalls != u.owner.Stalls.Count() {
 		u.load(loading{refresh: true})
 	}
 }
