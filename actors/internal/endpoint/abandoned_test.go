@@ -226,6 +226,54 @@ func TestEndOfAPartitionDoesNotRevealAHiddenDevice(t *testing.T) {
 	})
 }
 
+// A user without a device is never contested, so a wait for the contest would reveal the device, and with it the block.
+func TestContestDoesNotDelayTheOfflineOfAHiddenUser(t *testing.T) {
+	for _, name := range []string{"a block", "appearing offline"} {
+		t.Run(name, func(t *testing.T) {
+			whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+				hide := Put(presence.PreferredKey, presence.Preferred{Availability: presence.Offline, Activity: presence.ActOffWork}, time.Now().Add(time.Hour))
+				if name == "a block" {
+					hide = Block(Carol, true)
+				}
+				s.nodes[0].MustPublish(s.user, hide)
+				Wait(5 * time.Second)
+				s.device.SetDeaf(true)
+				s.endElsewhere()
+				d := s.nodes[1].Device(Carol, "laptop")
+				d.Attach("s.0.other", 0)
+				d.Add(s.user)
+				Wait(100 * time.Millisecond)
+				if state, v := d.Get(s.user); v == 0 || state.Availability != presence.Offline {
+					t.Errorf("the returning client has %v with version %v", state.Availability, v)
+				}
+			})
+		})
+	}
+}
+
+func TestReturningClientGetsNoOfflineWhileASessionIsHeldBack(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		u, said := s.UserOn("n2", "other"), time.Now().Add(-time.Minute)
+		s.nodes[1].MustPublish(u, Note("n"))
+		s.nodes[1].Connect(Bob, "phone").Add(u)
+		s.lose("SessionInquiry")
+		OwnerOf(s.nodes[1].System).Merged(persistence.Commit{User: u, Elements: []presence.Element{{
+			Key: presence.SessionKey("desk"), Stamp: presence.Stamp{Version: new(presence.Clock).Next(said)}, Expires: time.Now().Add(time.Minute).UnixMilli(),
+			Value: presence.Session{
+				Availability: presence.Busy, Activity: presence.ActInACall, Leased: true,
+				Statement: presence.Statement{Gateway: s.nodes[0].Cluster().Name, At: said.UnixMicro()},
+			},
+		}}})
+		d := s.nodes[1].Device(Carol, "laptop")
+		d.Attach("s.0.other", 0)
+		d.Add(u)
+		Wait(time.Second)
+		if state, v := d.Get(u); v != 0 {
+			t.Errorf("the returning client has %v before the gateway has answered", state.Availability)
+		}
+	})
+}
+
 // endElsewhere merges the commit of another owner that has ended the session six seconds ago.
 func (s held) endElsewhere() {
 	at := time.Now().Add(-6 * time.Second)

@@ -109,14 +109,14 @@ func (u *user) onRegister(m *messages.Register) {
 }
 
 // holdsFirst reports whether a returning client must wait for its first state. Its gateway will raise that above
-// whatever the client has, so it must be neither a guess nor about to be replaced. Every Offline waits alike, or the
-// delay would tell who only appears offline.
+// whatever the client has, so it must be neither a guess nor about to be replaced. An Offline that hides a device
+// waits exactly like that of a user without one, or the delay would reveal the device.
 func (u *user) holdsFirst(o *offer) bool {
 	if o.view == presence.Full && o.state.Availability != presence.Offline && (u.sessions.overdue(u.owner.Now()) || u.sessions.contested()) {
 		return true
 	}
 	return u.record.nextChange(o) != 0 || o.state.Availability == presence.Offline &&
-		(u.sessions.contested() || u.owner.Now().Before(u.owner.GraceEnd(u.record.id.Shard())))
+		(o.view == presence.Full && u.sessions.mayAppear(u.owner.Now()) || u.owner.Now().Before(u.owner.GraceEnd(u.record.id.Shard())))
 }
 
 // correct answers a watcher that has a state with version have. If that is above this owner's, the owner waits for its

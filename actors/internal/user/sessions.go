@@ -87,6 +87,20 @@ func (s *sessions) contested() bool {
 	return false
 }
 
+// mayAppear reports whether a gateway's answer may still show the user as online.
+func (s *sessions) mayAppear(now time.Time) bool {
+	if !s.contested() {
+		return false
+	}
+	confirmed := *s.record
+	confirmed.Record = s.record.Clone()
+	for e := range (&sessions{record: &confirmed}).all() {
+		e.Expires = unending
+	}
+	state, _ := confirmed.aggregate(now)
+	return state.Availability != presence.Offline
+}
+
 // overdue reports whether a session is past its deadline, and counts only until the gateways have answered.
 func (s *sessions) overdue(now time.Time) bool {
 	for e := range s.all() {
