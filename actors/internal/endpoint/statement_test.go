@@ -68,6 +68,21 @@ func (s held) endsAfter(d time.Duration) {
 	s.watcher.Wants(s.user, presence.Offline, presence.ActOffline)
 }
 
+func TestStandInDoesNotWaitForTheHungOwnersAnswer(t *testing.T) {
+	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		s.device.Link.Closed()
+		Wait(presence.DefaultPolicy(s.user.Tenant).Grace - time.Second)
+		s.Losing(func(from, to string, _ *messages.Envelope) bool { return from == "n2" || to == "n2" })
+		s.nodes[0].Cluster().Suspect("n2", true)
+		s.nodes[2].Cluster().Suspect("n2", true)
+		Wait(1500 * time.Millisecond)
+		began := time.Now()
+		if s.nodes[0].MustPublish(s.user, Note("n")); time.Since(began) > time.Second {
+			t.Errorf("the publish took %v", time.Since(began))
+		}
+	})
+}
+
 func TestConnectedDeviceCostsNoMessages(t *testing.T) {
 	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
 		for _, kind := range []string{"Publish", "SessionInquiry", "InterestReset"} {

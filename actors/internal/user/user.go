@@ -282,7 +282,8 @@ func (u *user) onLoaded(ctx actor.Context, m loadDone) {
 		}
 		u.become(m.user, now)
 	}
-	if l.asking = !l.refresh && !l.afterFailure && u.sessions.overdue(now); l.asking {
+	// A suspected member would make every request wait for its answer.
+	if l.asking = !l.refresh && !l.afterFailure && u.sessions.overdue(now) && u.owner.Node.SuspectsOnly(""); l.asking {
 		u.sessions.doubt(now)
 		u.inquire(now) // the device may have left long ago, so nobody is shown the stored state
 		return
