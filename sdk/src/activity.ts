@@ -25,9 +25,9 @@ export function followInput(used: () => void, target: Document = document): () =
   // Chromium also reports a resting pointer, when a page appears under it.
   let position: string | undefined;
   const moved = (event: Event) => {
-    const before = position;
-    position = `${(event as PointerEvent).screenX} ${(event as PointerEvent).screenY}`;
-    if (before && before !== position) seen();
+    const [before, { screenX, screenY, movementX, movementY }] = [position, event as PointerEvent];
+    position = `${screenX} ${screenY}`;
+    if (before && (before !== position || movementX || movementY)) seen(); // a locked pointer keeps its position
   };
   const ends = new Map<Document, (() => void)[]>();
   const unfollow = (page: Document) => {

@@ -145,12 +145,14 @@ test('a pointer counts as input only if it moves', async () => {
   const tab = await open(context, 'carol');
   const counts = await tab.evaluate(async (server) => {
     const { connect } = await import('/dist/index.js');
-    let reports = 0;
-    // A new client has not seen the real pointer.
-    connect({ server, token: () => fetch(`${server}/dev/token?user=alice`) }).used = () => reports++;
-    return [5, 5, 6].map((screenX) => document.dispatchEvent(new PointerEvent('pointermove', { screenX })) && reports);
+    return [{ screenX: 6 }, { screenX: 5, movementX: 1 }].map((move) => {
+      let reports = 0;
+      // A new client has not seen the real pointer.
+      connect({ server, token: () => fetch(`${server}/dev/token?user=alice`) }).used = () => reports++;
+      return [{ screenX: 5 }, { screenX: 5 }, move].map((event) => document.dispatchEvent(new PointerEvent('pointermove', event)) && reports);
+    });
   }, at.node.url);
-  assert.deepEqual(counts, [0, 0, 1]);
+  assert.deepEqual(counts, [[0, 0, 1], [0, 0, 1]]);
   await context.close();
 });
 
