@@ -115,8 +115,11 @@ func (e *events) readRequest(r *http.Request) (at actors.Attach, err error) {
 	if at.Device, err = parseDevice(q.Get("device")); err != nil {
 		return at, err
 	}
-	if last != "" && e.own == nil {
-		session, seq, _ := strings.Cut(last, "/")
+	switch session, seq, _ := strings.Cut(last, "/"); {
+	case last == "":
+	case e.own != nil: // such a stream is never resumed, but its endpoint must know where the client's states come from
+		at.Session = "ended-" + session
+	default:
 		if at.Ack, err = strconv.ParseUint(seq, 10, 64); err != nil {
 			return at, messages.ErrBadID.With("Last-Event-ID was not issued by this service")
 		}

@@ -73,6 +73,24 @@ func TestEventStreamWatchesTheUsersInItsQuery(t *testing.T) {
 	testkit.Eventually(t, "a state is acknowledged", func() bool { return acknowledged(t, n) > 0 })
 }
 
+// The client may have the guesses of a node that was cut off, under higher versions than the truth.
+func TestEventStreamFromAnotherNodeGetsHigherVersions(t *testing.T) {
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	alice := gatewaytest.MRI(t, "alice")
+	first := func(query, last string) event {
+		return read(t, n.URL+"/v1/events?watch="+alice+query, n.User(t, "bob"), last).state(alice, "Offline")
+	}
+	for _, query := range []string{"", "&endpoint=tab"} {
+		stored := first(query, "")
+		if again := first(query, stored.id); again.Items[0].Version != stored.Items[0].Version {
+			t.Errorf("%q: without a fault the version changes from %s to %s", query, stored.Items[0].Version, again.Items[0].Version)
+		}
+		if moved := first(query, "session.0.other/1"); moved.Items[0].Version <= stored.Items[0].Version {
+			t.Errorf("%q: after a move the version stays %s", query, moved.Items[0].Version)
+		}
+	}
+}
+
 // acknowledged returns the number of states that clients have acknowledged to the node.
 func acknowledged(t *testing.T, n *clocked) float64 {
 	t.Helper()
