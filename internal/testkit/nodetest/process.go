@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"time"
 
 	"rollcall/internal/testkit"
@@ -25,7 +26,7 @@ func StartProcess(cmd *exec.Cmd, wrap Wrapper) (*Process, error) {
 	testkit.KillWithParent(cmd)
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	if wrap == nil {
-		wrap = func(_ <-chan struct{}, start func() error) error { return start() }
+		wrap = onOwnThread
 	}
 	if err := wrap(p.ended, cmd.Start); err != nil {
 		close(p.ended)
@@ -36,6 +37,19 @@ func StartProcess(cmd *exec.Cmd, wrap Wrapper) (*Process, error) {
 		close(p.ended)
 	}()
 	return p, nil
+}
+
+// onOwnThread starts a process from a thread that lives as long as the process. Any other thread may later be locked and
+// ended, as for a network namespace, which would kill the process.
+func onOwnThread(ended <-chan struct{}, start func() error) error {
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		started <- start()
+		<-ended
+	}()
+	return <-started
 }
 
 // PID returns the id of the process.
