@@ -12,7 +12,9 @@ const page = `<!doctype html><title>tab</title><link rel="icon" href="data:,"><s
   const token = () => fetch(query.get('node') + '/dev/token?user=' + query.get('user'));
   window.client = connect({ server: query.get('node'), token });
   window.seen = [];
-  client.watch(query.get('watch').split(' '), ({ activity }) => seen.push(activity));
+  const watched = query.get('watch').split(' ');
+  // After a change of the leader, the unchanged states of the others come again.
+  client.watch(watched, ({ user, activity }) => user === watched[0] && seen.push(activity));
   window.watchEverybody = () => watchGroup(client, everybody, { size: 200 }, (view) => (window.view = view));
 </script>`;
 
