@@ -17,7 +17,6 @@ import (
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/topology"
 	"rollcall/internal/node"
-	"rollcall/internal/secretsdir"
 )
 
 // ClusterFlags make a node a member of a cluster. Without --gossip-listen,
@@ -67,7 +66,7 @@ func (f *ClusterFlags) Config(ctx context.Context) (*node.ClusterConfig, error) 
 	}
 	c := &node.ClusterConfig{
 		Name: f.Cluster, Gossip: f.GossipListen, Peer: f.PeerListen, Secrets: f.Secrets, Join: f.Join,
-		Expect: f.Expect, Roles: roles, Zone: f.Zone, SeedsAreMembers: secretsdir.Dir(f.Secrets).Managed(),
+		Expect: f.Expect, Roles: roles, Zone: f.Zone,
 	}
 	if f.ExpectFile != "" {
 		var errFile error

@@ -42,8 +42,6 @@ type ClusterConfig struct {
 	Roles   topology.Role    // 0 means all roles
 	Zone    string
 
-	SeedsAreMembers bool // see vetting.Config
-
 	GossipAdvertise, PeerAdvertise string // host:port at which other nodes reach Gossip and Peer; empty means the listen address
 }
 

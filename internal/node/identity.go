@@ -14,6 +14,7 @@ import (
 	"rollcall/internal/replicated/cookiekeys"
 	"rollcall/internal/replicated/idrules"
 	"rollcall/internal/replicated/policy"
+	"rollcall/internal/secretsdir"
 	"rollcall/internal/userids"
 	"rollcall/messages"
 )
@@ -27,7 +28,7 @@ func (n *Node) openIdentity(c *Config) error {
 	host := &identityHost{node: n}
 	v := vetting.Config{Host: host, Self: n.self, Dir: c.Store.Dir, Log: c.Log, Now: c.Now}
 	if c.Cluster != nil {
-		host.met, v.SeedsAreMembers = c.Cluster.Met, c.Cluster.SeedsAreMembers
+		host.met, v.SeedsAreMembers = c.Cluster.Met, secretsdir.Dir(c.Cluster.Secrets).Managed()
 		v.Seeds, v.Seeks = strings.Join(c.Cluster.Join, ","), len(c.Cluster.Join)+len(c.Cluster.Met) > 0
 		// Both files came with one release, so a directory that lacks only the roster was never in a cluster.
 		v.NoRoster = len(n.roster.Members()) == 0 && (len(c.UserIDs.Used) == 0 || len(c.Cluster.Met) > 0)
