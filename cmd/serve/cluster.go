@@ -34,7 +34,7 @@ type ClusterFlags struct {
 	DrainTimeout time.Duration `default:"30s" help:"How long the node hands over its users and clients before it ends."`
 	DrainDelay   time.Duration `help:"How long the node keeps serving, with /readyz failing, before it drains. Set it to the time that a load balancer needs to notice, such as 5s."`
 
-	HandoverTimeout time.Duration `default:"5m" help:"How long a drain may last instead of --drain-timeout while the members that stay keep fetching the node's data."`
+	HandoverTimeout time.Duration `default:"5m" help:"How long a drain may last instead of --drain-timeout while the members that stay keep taking over the node's data or clients."`
 
 	GossipAdvertise string `placeholder:"HOST[:PORT]" help:"Address at which other nodes reach --gossip-listen, if NAT or port publishing changes it."`
 	PeerAdvertise   string `placeholder:"HOST[:PORT]" help:"The same for --peer-listen. Default: the host of --gossip-advertise."`

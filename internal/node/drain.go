@@ -47,6 +47,7 @@ type drain struct {
 	panics   *panics.Log
 
 	timeout time.Duration
+	limit   time.Duration // see Config.Handover
 	delay   time.Duration
 	over    chan struct{} // closed when the drain is over
 
@@ -66,7 +67,7 @@ type drain struct {
 func (n *Node) newDrain(c *Config) *drain {
 	d := &drain{
 		actors: n.actors, self: n.self, limits: n.Front.Conns.Limits, refuse: n.native.Refuse, now: n.now, log: n.log, panics: n.panics,
-		timeout: cmp.Or(max(c.Drain, 0), drainDefault), delay: c.DrainDelay, over: make(chan struct{}),
+		timeout: cmp.Or(max(c.Drain, 0), drainDefault), limit: c.Handover, delay: c.DrainDelay, over: make(chan struct{}),
 	}
 	if c.Cluster != nil {
 		d.announce = func() { n.cluster.gossip.Update(func(m *topology.Member) { m.Leaving = true }) }
@@ -199,9 +200,10 @@ func (d *drain) run(ctx context.Context) {
 	err = errors.Join(<-moved, data)
 }
 
-// moveEndpoints redirects the clients to the other gateways, no faster than those gateways accept new sockets.
+// moveEndpoints redirects the clients to the other gateways, no faster than those gateways accept new sockets. Like the
+// data, they may take until d.limit while they keep arriving.
 func (d *drain) moveEndpoints(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	ctx, cancel := context.WithTimeout(ctx, max(d.timeout, d.limit))
 	defer cancel()
 	perSecond := actors.MovesPerSecond
 	if others := len(d.otherGateways()); others > 0 {
@@ -210,6 +212,7 @@ func (d *drain) moveEndpoints(ctx context.Context) error {
 	}
 	_, err := d.actors.MoveEndpoints(ctx, actors.Drain{
 		PerSecond: perSecond,
+		Timeout:   d.timeout,
 		Hint:      d.redirectTarget,
 		Progress: func(moved, left int) {
 			d.moved.Store(int64(moved))

@@ -93,7 +93,7 @@ type Config struct {
 	DefaultPolicy policy.Defaults
 	StoreNames    bool // see front.Config
 
-	Handover   time.Duration // how long a drain may last instead of Drain while other members keep confirming its data
+	Handover   time.Duration // how long a drain may last instead of Drain while other members keep taking over its data or clients
 	DrainDelay time.Duration // time at the start of a drain during which the node reports not ready but still serves
 	PingAfter  time.Duration // see front.Config
 

@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	growthLoad = 4 * time.Minute
+	growthLoad = 6 * time.Minute
 	// growthAftermath is how long the load must outlast the last change: a session that was dropped ends only after its lease.
 	growthAftermath = 70 * time.Second
 	absentPeople    = 1500 // they write a note at the beginning and never connect, so only the stores have them

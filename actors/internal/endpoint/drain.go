@@ -20,9 +20,11 @@ const (
 	// reconnectSpread is the largest random delay before a moved client reconnects. It is long enough to spread the
 	// reconnects of a few waves evenly, and short enough that clients miss little.
 	reconnectSpread = 4 * drainInterval
-	// arrivalTime is how long a moved client counts as in transit if it does not arrive at another gateway. Too many
-	// clients in transit slow down the following waves.
+	// arrivalTime is how much longer than the others a moved client may take to arrive at another gateway, before it no
+	// longer counts as in transit. Too many clients in transit slow down the following waves.
 	arrivalTime = 5 * time.Second
+	// arrivalGap is the longest time between two arrivals for which the clients count as arriving.
+	arrivalGap = 15 * time.Second
 )
 
 // Hint tells a client where and when to reconnect.
@@ -36,6 +38,7 @@ type Drain struct {
 	PerSecond int                            // the number of clients moved per second; 0 means MovesPerSecond
 	Hint      func(u presence.UserID) string // optional; returns the public URL of another gateway for a user, or ""
 	Progress  func(moved, left int)          // optional; called after each wave
+	Timeout   time.Duration                  // optional; an earlier deadline, which does not apply while clients keep arriving
 }
 
 // connectionMove tells an endpoint that the node is shutting down. The endpoint closes its connection and refuses new
@@ -49,12 +52,16 @@ type connectionMove struct {
 // drain is the state of a running MoveEndpoints call.
 type drain struct {
 	Drain
-	interval time.Duration   // the time between two waves
-	size     int             // the number of endpoints in a full wave
-	due      time.Time       // when the last client should be told to move; zero if the drain has no deadline
+	interval time.Duration // the time between two waves
+	size     int           // the number of endpoints in a full wave
+	began    time.Time
+	deadline time.Time       // of the context; zero if it has none
 	pending  []*endpoint     // the endpoints whose clients have not been told to move
 	moving   []movedEndpoint // the endpoints whose clients are in transit, oldest first
 	moved    atomic.Int64
+
+	arrivedAt time.Time     // when a client has last arrived
+	transit   time.Duration // how long that client took
 }
 
 // movedEndpoint is an endpoint whose client may not have reached its new gateway yet.
@@ -67,9 +74,7 @@ type movedEndpoint struct {
 // connection is left or ctx ends.
 func (g *Gateway) MoveEndpoints(ctx context.Context, d Drain) (moved int, err error) {
 	m := newMoves(d)
-	if deadline, ok := ctx.Deadline(); ok {
-		m.due = deadline.Add(-time.Until(deadline) / 5) // the reserve is for late waves, and for connections to close
-	}
+	m.deadline, _ = ctx.Deadline()
 	m.pending = g.endpoints.refuse()
 	for _, e := range m.pending {
 		e.mailbox.PostOwn(connectionMove{stay: true})
@@ -80,22 +85,23 @@ func (g *Gateway) MoveEndpoints(ctx context.Context, d Drain) (moved int, err er
 		select {
 		case <-wave.C:
 		case <-ctx.Done():
-			return m.stopped(ctx, g.endpoints.connectedCount())
+			return m.stopped(context.Cause(ctx), g.endpoints.connectedCount())
 		}
-		m.moving = g.endpoints.stillMoving(m.moving, time.Now().Add(-arrivalTime))
-		m.wave(m.allowed())
+		now := time.Now()
+		m.noteArrivals(&g.endpoints, now)
+		m.wave(m.allowed(now))
 		left := g.endpoints.connectedCount()
 		if m.Progress != nil {
 			m.Progress(int(m.moved.Load()), left)
 		}
-		if left == 0 {
-			return int(m.moved.Load()), nil
+		if end := m.end(now); left == 0 || !end.IsZero() && now.After(end) {
+			return m.stopped(context.DeadlineExceeded, left)
 		}
 	}
 }
 
 func newMoves(d Drain) *drain {
-	m := &drain{Drain: d}
+	m := &drain{Drain: d, began: time.Now()}
 	if m.PerSecond <= 0 {
 		m.PerSecond = MovesPerSecond
 	}
@@ -104,17 +110,32 @@ func newMoves(d Drain) *drain {
 	return m
 }
 
+func (m *drain) arriving(now time.Time) bool { return now.Sub(m.arrivedAt) < arrivalGap }
+
+// end returns the deadline that applies now, or the zero time.
+func (m *drain) end(now time.Time) time.Time {
+	if early := m.began.Add(m.Timeout); m.Timeout > 0 && !m.arriving(now) && (m.deadline.IsZero() || early.Before(m.deadline)) {
+		return early
+	}
+	return m.deadline
+}
+
 // allowed returns how many clients the next wave may move. Normally that is a full wave. If PerSecond/2 or more clients
-// have not reached their new gateway yet, it is just enough to finish by m.due, or 0 if there is no deadline.
-func (m *drain) allowed() int {
+// have not reached their new gateway yet, it is just enough to finish in time, or 0 if there is no deadline.
+func (m *drain) allowed(now time.Time) int {
 	if len(m.moving) < max(m.PerSecond/2, 1) {
 		return m.size
 	}
-	if m.due.IsZero() {
+	end := m.end(now)
+	if end.IsZero() {
 		return 0
 	}
-	waves := int(time.Until(m.due) / m.interval)
-	return min(len(m.pending)/max(waves, 1)+1, m.size)
+	due := end.Add(-end.Sub(m.began) / 5) // the reserve is for late waves, and for connections to close
+	waves := max(int(due.Sub(now)/m.interval), 1)
+	if m.arriving(now) { // rounding up would send a client with every wave
+		return min(len(m.pending)/waves, m.size)
+	}
+	return min(len(m.pending)/waves+1, m.size)
 }
 
 // wave tells up to size endpoints to send their clients elsewhere.
@@ -133,20 +154,30 @@ func (m *drain) wave(size int) {
 	}
 }
 
-// stillMoving filters list down to the endpoints that were moved after the given time and still exist. An endpoint ends
-// once its client has connected to another gateway.
-func (t *endpoints) stillMoving(list []movedEndpoint, after time.Time) []movedEndpoint {
+// noteArrivals removes the clients that have arrived or are given up from m.moving. An endpoint ends once its client has
+// connected to another gateway.
+func (m *drain) noteArrivals(t *endpoints, now time.Time) {
+	patience := arrivalTime
+	if m.arriving(now) {
+		patience += m.transit
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.DeleteFunc(list, func(x movedEndpoint) bool { return !x.since.After(after) || t.byKey[x.key] != x.endpoint })
+	m.moving = slices.DeleteFunc(m.moving, func(x movedEndpoint) bool {
+		arrived := t.byKey[x.key] != x.endpoint
+		if arrived {
+			m.arrivedAt, m.transit = now, now.Sub(x.since)
+		}
+		return arrived || now.Sub(x.since) >= patience
+	})
 }
 
-func (m *drain) stopped(ctx context.Context, left int) (int, error) {
+func (m *drain) stopped(cause error, left int) (int, error) {
 	moved := int(m.moved.Load())
 	if left == 0 {
 		return moved, nil
 	}
-	return moved, fmt.Errorf("actors: %d endpoints are still connected: %w", left, context.Cause(ctx))
+	return moved, fmt.Errorf("actors: %d endpoints are still connected: %w", left, cause)
 }
 
 // connectedCount counts the endpoints that may still have a connection.

@@ -113,6 +113,49 @@ func TestWavesWaitForArrivals(t *testing.T) {
 	}
 }
 
+// The other gateways take 20 clients a second, in the order of their coming.
+func TestDrainOutlastsItsTimeoutForClientsThatArriveSlowly(t *testing.T) {
+	for name, tt := range map[string]struct {
+		arrivals    int
+		least, most time.Duration
+		left        bool
+	}{
+		"all arrive":    {1000, 44 * time.Second, 51 * time.Second, false},
+		"none arrives":  {0, 15 * time.Second, 17 * time.Second, false},
+		"arrivals stop": {200, 25 * time.Second, 26 * time.Second, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+				byURL, queue, arrived, longest := map[string]*Device{}, []*Device(nil), 0, 0
+				for _, d := range w.Crowd(1000) {
+					byURL[elsewhere(d.Key.User)] = d
+				}
+				synctest.Wait()
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+				defer cancel()
+				began := time.Now()
+				_, err := w.MoveEndpoints(ctx, actors.Drain{
+					PerSecond: 200, Timeout: 20 * time.Second,
+					Hint: func(u presence.UserID) string {
+						queue = append(queue, byURL[elsewhere(u)])
+						return elsewhere(u)
+					},
+					Progress: func(int, int) {
+						if synctest.Wait(); arrived < min(len(queue), tt.arrivals) {
+							longest = max(longest, len(queue)-arrived)
+							w.Arrived(queue[arrived])
+							arrived++
+						}
+					},
+				})
+				if took := time.Since(began); errors.Is(err, context.DeadlineExceeded) != tt.left || took < tt.least || took > tt.most || longest > 120 {
+					t.Errorf("the drain took %s and returned %v, with up to %d clients in transit", took, err, longest)
+				}
+			})
+		})
+	}
+}
+
 // The reserve is for late waves and for the last connections to close. With few clients, rounding up provides it.
 func TestSlowedDrainKeepsAFifthOfItsTimeInReserve(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
