@@ -15,6 +15,13 @@ const announceEvery = 500 * time.Millisecond
 // maxBackoff is the longest time that a client adds to a Retry-After.
 const maxBackoff = 30 * time.Second
 
+// Clients that return after a restart are waiting somewhere on their way, as for a handshake, if they keep coming for
+// longer than an SDK backs off in a short outage.
+const (
+	longReturn = 9 * time.Second
+	returnGap  = time.Second // the longest time between two of them
+)
+
 // loginQueue tells all owners that this gateway keeps logins waiting, so that they do not show those devices as offline.
 type loginQueue struct {
 	env   *env.Env
@@ -26,6 +33,26 @@ type loginQueue struct {
 	fresh bool      // a login was kept waiting since the last announcement
 	since time.Time // when the queue began; a gap of up to maxBackoff does not end it
 	until time.Time // when the last login is expected
+
+	firstReturn, lastReturn time.Time // of the latest series of returns without a gap
+}
+
+// NoteReturn records that a client from before this node's start has come back.
+func (c *Control) NoteReturn() {
+	if c.queue.addReturn(c.env.Now()) > longReturn {
+		c.ExpectLogin(0)
+	}
+}
+
+// addReturn returns for how long clients have kept returning.
+func (q *loginQueue) addReturn(now time.Time) time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if now.Sub(q.lastReturn) > returnGap {
+		q.firstReturn = now
+	}
+	q.lastReturn = now
+	return now.Sub(q.firstReturn)
 }
 
 // ExpectLogin records that a client was kept waiting, and is expected after the given time and its back-off. That

@@ -59,10 +59,14 @@ func (e *endpoint) noteOrigin(m *attach) {
 	node, since := parseSessionID(m.Session)
 	stored := since > g.Restores.Floor().Millis()
 	o := origin{returning: m.Session != ""}
+	restarted := since < g.startedAt.UnixMilli() && g.Now().Sub(g.startedAt) < restartTime && !g.runsSince(since, node)
+	if o.returning && restarted {
+		g.Admission.NoteReturn()
+	}
 	switch {
 	case !o.returning, stored && g.calmSince(since, node):
 		o = origin{since: now.UnixMilli()}
-	case stored && since < g.startedAt.UnixMilli() && g.Now().Sub(g.startedAt) < restartTime && !g.runsSince(since, node):
+	case stored && restarted:
 		// If all nodes come back, their disks have every version that the client has.
 		o.since, o.repeatAt, o.unless = since, now.Add(restartWait).UnixMilli(), strings.Clone(node)
 	case -since <= now.UnixMilli() && g.knowsClock(node):
@@ -129,7 +133,7 @@ func (e *endpoint) repeatStates(now time.Time) {
 	}
 	e.numbers.Assume(time.UnixMilli(o.repeatAt))
 	e.watches.wave = registrationWave{}
-	e.watches.askAll()
+	e.watches.askAll(o.repeatAt)
 }
 
 // mayShow reports whether the client may still show a state of a user whose watch awaits its first.

@@ -1,6 +1,7 @@
 package endpoint_test
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -307,6 +308,27 @@ func TestLateNewsWaitsForAGatewayThatMayBeReturning(t *testing.T) {
 		}
 		s.watcher.Wants(other, presence.Offline, presence.ActOffline)
 	})
+}
+
+func TestDevicesStayOnlineWhileOthersKeepReturningAfterARestart(t *testing.T) {
+	for gap, want := range map[time.Duration]presence.Availability{time.Second / 4: presence.Busy, 2 * time.Second: presence.Offline} {
+		Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+			desk := w.Connect(Alice, "desk")
+			desk.PublishSession(1, presence.Busy, presence.ActInACall)
+			Wait(time.Second)
+			w.System.Close()
+			Wait(time.Second)
+			w.Boot(m)
+			for i := range int(30 * time.Second / gap) {
+				w.MustRead(Bob, Alice)
+				w.Device(UserAt(Home, fmt.Sprint("other", i)), "desk").Attach("s.0.other", 0)
+				Wait(gap)
+			}
+			if got := w.MustRead(Bob, Alice).State.Availability; got != want {
+				t.Errorf("with a client every %s, a read shows %v", gap, got)
+			}
+		})
+	}
 }
 
 func TestJumpOfTheClustersClockShortensNoGrace(t *testing.T) {

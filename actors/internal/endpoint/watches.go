@@ -2,6 +2,7 @@ package endpoint
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -472,13 +473,15 @@ func (ws *endpointWatches) resync(now time.Time) {
 	e.gw.Metrics.Resyncs.Inc()
 	e.queue.Resynced()
 	ws.wave = ws.wave.afterOverflow(now)
-	ws.askAll()
+	ws.askAll(math.MaxInt64)
 }
 
-// askAll asks every watched user for a first state.
-func (ws *endpointWatches) askAll() {
+// askAll asks every watched user for a first state, unless the client has one from the given time on, in unix ms.
+func (ws *endpointWatches) askAll(keepFrom int64) {
 	for i := range ws.list {
-		ws.restart(&ws.list[i])
+		if w := &ws.list[i]; w.version().Millis() < keepFrom || w.watch().Concealed {
+			ws.restart(w)
+		}
 		ws.wave.pending = append(ws.wave.pending, ws.endpoint.gw.watched.at(ws.list[i].number))
 	}
 }

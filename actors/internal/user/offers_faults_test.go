@@ -293,3 +293,17 @@ func TestReadShowsNoDeviceWhoseGraceEndedInAnOutage(t *testing.T) {
 		}
 	})
 }
+
+func TestRepetitionLeavesOutANewChange(t *testing.T) {
+	Ticking(t, 700*time.Millisecond, func(t *testing.T, w *World, _ *MemoryStore) {
+		w.MustPublish(Alice, w.Busy())
+		d := returnWith(w, "s.0.other", 1)
+		Wait(presence.MaxAhead + 2*time.Millisecond) // the repetition is due, and its timer is late
+		w.MustPublish(Alice, w.Away())
+		Wait(2 * time.Second)
+		wantsRead(t, w, d, Alice)
+		if _, _, stale := d.Count(); stale > 0 {
+			t.Errorf("%d states came twice", stale)
+		}
+	})
+}
