@@ -25,7 +25,7 @@ func (x *watcher) audit() {
 		}
 		own, app := w.api(x.token, gateway.url()), w.api(w.tenant.appToken, gateway.url())
 		for before := x.look(own, app); ; {
-			time.Sleep(auditEvery)
+			x.follow(before)
 			after := x.look(own, app)
 			if _, still := x.healthySince(); still != since {
 				break
@@ -49,6 +49,21 @@ func (x *watcher) look(own, app *client.API) (l look) {
 	x.world.locked(func() { l.shown = maps.Clone(x.screen) })
 	l.read = x.world.read(own, app)
 	return l
+}
+
+// follow waits for the next look, and adds to l the changes that were on their way. Without them, two changes that undo
+// each other, one on its way at each look, would seem to be a screen that never agreed with an unchanged read.
+func (x *watcher) follow(l look) {
+	for range auditEvery / tick {
+		time.Sleep(tick)
+		x.world.locked(func() {
+			for it, shown := range l.shown {
+				if shown != l.read[it] {
+					l.shown[it] = x.screen[it]
+				}
+			}
+		})
+	}
 }
 
 func (x *watcher) healthySince() (*member, time.Duration) {
