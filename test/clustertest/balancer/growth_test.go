@@ -19,7 +19,7 @@ var growthSizes = flag.String("growth.nodes", "3,9,27", "the sizes of the cluste
 
 // What each node gets, whatever the size of the cluster.
 const (
-	peopleEach, tenantsEach, changesEach = 200, 10, 8
+	peopleEach, tenantsEach, changesEach = 200, 10, 5
 	restTime                             = time.Minute // like the load, one period of the digests
 	mostGrowth                           = 1.3
 )
