@@ -95,8 +95,8 @@ compare-cluster: bin/nats-server ## measure three nodes beside three NATS server
 	@tools/compare -cluster -rounds $(ROUNDS) -into docs/performance.md
 
 .PHONY: compare-release
-compare-release: ## measure the tree beside the last release; 14 minutes for each of ROUNDS (3)
-	@tools/compare-release office fanout login-storm reconnect-storm -loads=. '-loads=none -stored-lists' -cluster
+compare-release: ## measure the tree beside the last release; 15 minutes for each of ROUNDS (3)
+	@tools/compare-release office fanout login-storm reconnect-storm test/internal/serial/testdata/logins*.yaml -loads=. -cluster
 
 .PHONY: compare-rooms
 compare-rooms: ROUNDS := 3

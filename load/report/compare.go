@@ -27,7 +27,8 @@ var compared = []struct {
 	{"staleness.p99", -1}, {"staleness.max", -1}, {"ready.p50", -1}, {"ready.p99", -1}, {"resumed.p50", -1}, {"resumed.p99", -1},
 	{"lost", -1}, {"duplicated", -1}, {"reordered", -1}, {"denied", -1}, {"unanswered", -1}, {"unsent", -1}, {"resent", -1},
 	{"snapshots", -1}, {"failed_connects", -1}, {"disconnected", -1}, {"publish_errors", -1}, {"unrecovered", -1}, {"recovery.max", -1},
-	{"server.cpu", -1}, {"server.cpu_per_delivery", -1}, {"server.memory", -1}, {"server.memory_per_socket", -1}, {"lag.p99", -1},
+	{"server.cpu", -1}, {"server.cpu_per_delivery", -1}, {"server.cpu_per_login", -1}, {"server.memory", -1}, {"server.memory_per_socket", -1},
+	{"lag.p99", -1},
 }
 
 // Compare returns the differences for the metrics that at least one of the two tests has.

@@ -169,6 +169,9 @@ func (r *Run) server(o *report.Outcome) {
 		return
 	}
 	o.Values["server.cpu"] = (to.CPU - from.CPU) / o.Load
+	if r.cpuPerLogin > 0 {
+		o.Values["server.cpu_per_login"] = r.cpuPerLogin * float64(time.Second)
+	}
 	if took := storeBatch(from, to); took > 0 {
 		o.Values["server.store_batch"] = took
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"net/http"
@@ -118,7 +119,8 @@ type Run struct {
 	arrivals          atomic.Int64 // devices that have completed their first login
 	arrival           atomic.Int64 // the moment at which the latest of these logins completed
 
-	startAt atomic.Pointer[time.Time] // the result of Config.Barrier
+	startAt     atomic.Pointer[time.Time] // the result of Config.Barrier
+	cpuPerLogin float64                   // the nodes' CPU time in seconds; 0 if it was not measured
 
 	outdated sync.Map // maps {device, user} to the session's version while it is older than an earlier session's
 	settled  bool     // the last wait for outstanding deliveries ended with nothing missing
@@ -253,8 +255,7 @@ func (r *Run) play(ctx context.Context) error {
 	r.enter(Connecting)
 	r.logins = r.moment(time.Now())
 	if !s.Connect.Measured {
-		r.drive(ctx, time.Now(), logins)
-		if err := r.gathered(ctx); err != nil {
+		if err := r.logIn(ctx, logins); err != nil {
 			return err
 		}
 	}
@@ -280,6 +281,20 @@ func (r *Run) play(ctx context.Context) error {
 		r.readLiveMemory(ctx, 1)
 	}
 	return err
+}
+
+// logIn plays the logins that precede the load, and measures what they cost the nodes.
+func (r *Run) logIn(ctx context.Context, logins iter.Seq[population.Event]) error {
+	before, unread := r.meter.Read(ctx)
+	r.drive(ctx, time.Now(), logins)
+	if err := r.gathered(ctx); err != nil {
+		return err
+	}
+	// The nodes also serve the logins of other parts.
+	if after, err := r.meter.Read(ctx); err == nil && unread == nil && !r.cfg.isPart() {
+		r.cpuPerLogin = (after.CPU - before.CPU) / float64(max(r.arrivals.Load(), 1))
+	}
+	return nil
 }
 
 // startCounting resets the counters and histograms.

@@ -66,7 +66,7 @@ var units = func() map[string]Unit {
 		"published.rate": PerSecond, "answered.rate": PerSecond, "delivered.rate": PerSecond, "ready.rate": PerSecond,
 		"recovery.fault": Time, "recovery.return": Time, "recovery.max": Time,
 		"server.cpu_per_delivery": Time, "server.cpu": Count, "server.memory": Bytes, "server.memory_per_socket": Bytes,
-		"server.cpu_per_publish": Time, "server.live_per_socket": Bytes, "server.start": Time, "recovery.sync": Time,
+		"server.cpu_per_login": Time, "server.cpu_per_publish": Time, "server.live_per_socket": Bytes, "server.start": Time, "recovery.sync": Time,
 		"recovery.clients": Time, "recovery.surge": Time, "ready.peak_rate": PerSecond, "ready.worst_share": Count,
 		"bystanders.worst": Time, "bystanders.logins": Time, "bystanders.fault": Time, "bystanders.return": Time,
 		"limit.rate": PerSecond, "server.store_batch": Time, "tester.memory": Bytes,

@@ -138,7 +138,7 @@ func TestRunWithAChildNode(t *testing.T) {
 		t.Errorf("outcome %+v", o)
 	}
 	// The load tester's counts match the node's, except for deliveries before or after the load.
-	if o.Values["received.p50"] <= 0 || o.Values["server.cpu_per_delivery"] <= 0 || o.Values["ready.max"] <= 0 {
+	if o.Values["received.p50"] <= 0 || o.Values["server.cpu_per_delivery"] <= 0 || o.Values["server.cpu_per_login"] <= 0 || o.Values["ready.max"] <= 0 {
 		t.Errorf("values %v", o.Values)
 	}
 	page, err := os.ReadFile(strings.ReplaceAll(base, "{scenario}", "tiny") + ".html")

@@ -1,4 +1,4 @@
-// Package hugepages moves the heap of a Go program to huge pages, on Linux systems that use them only on request. A node
+// Package hugepages moves a large heap of a Go program to huge pages, on Linux systems that use them only on request. A node
 // visits many small objects in random order, and spends much of that time on the translation of their addresses.
 //
 // It converts only memory that is in use already, so the process hardly grows. It affects the whole process, so only a
@@ -15,8 +15,8 @@ import (
 
 const (
 	interval = time.Second
-	// minAllocated is the least number of bytes that the process allocates between two looks at its memory.
-	minAllocated = 8 << 20
+	// minHeap is the size from which a heap is converted. A smaller one gains less than the conversion costs.
+	minHeap = 256 << 20
 )
 
 // Run converts the memory that has come into use, until ctx is done. It returns at once on other systems.
@@ -26,7 +26,7 @@ func Run(ctx context.Context) {
 	for looked := uint64(0); size > 0 && pause.For(ctx, interval) == nil; {
 		metrics.Read(samples)
 		// A look takes time in proportion to the heap, so a large heap gets fewer.
-		if allocated := samples[0].Value.Uint64(); allocated-looked >= max(minAllocated, samples[1].Value.Uint64()/16) {
+		if allocated, heap := samples[0].Value.Uint64(), samples[1].Value.Uint64(); heap >= minHeap && allocated-looked >= heap/16 {
 			looked = allocated
 			collapseAll(ctx, size)
 		}
