@@ -156,6 +156,7 @@ func NewNode(c Config) *Node {
 		actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }),
 		// With the default interval, a dead letter starts a goroutine that outlives the node by a second.
 		actor.WithDeadLetterThrottleInterval(time.Millisecond))
+	shrinkRegistry(system)
 	n := &Node{
 		ID: c.Self.ID, Name: c.Self.Name(), Wheel: c.Wheel, Now: c.Now, log: c.Log, hooks: c.Hooks, replicas: c.Replicas,
 		System:   system,

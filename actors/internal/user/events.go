@@ -106,12 +106,18 @@ func (f *followers) of(t presence.TenantID) []*cluster.Mailbox {
 // followTenant makes the user hear of the changes of a viewer's policy until its actor stops. Call it before reading that policy.
 func (u *user) followTenant(t presence.TenantID) {
 	if t != u.record.id.Tenant && t != (presence.TenantID{}) && u.owner.followers.add(t, u.mailbox) {
-		u.otherTenants = append(u.otherTenants, t)
+		if u.otherTenants == nil {
+			u.otherTenants = new([]presence.TenantID)
+		}
+		*u.otherTenants = append(*u.otherTenants, t)
 	}
 }
 
 func (u *user) unfollowAll() {
-	for _, t := range append(u.otherTenants, u.record.id.Tenant) {
-		u.owner.followers.remove(t, u.mailbox)
+	u.owner.followers.remove(u.record.id.Tenant, u.mailbox)
+	if u.otherTenants != nil {
+		for _, t := range *u.otherTenants {
+			u.owner.followers.remove(t, u.mailbox)
+		}
 	}
 }

@@ -42,7 +42,7 @@ type user struct {
 	watchers watchers
 	lists    *watchLists // nil while no list request is in progress
 
-	otherTenants []presence.TenantID // see followTenant
+	otherTenants *[]presence.TenantID // nil if there is none; see followTenant
 
 	behavior actor.Behavior // whileLoading or whenLoaded
 	loading  *loading       // nil when loaded
