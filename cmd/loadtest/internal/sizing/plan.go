@@ -19,6 +19,10 @@ var nodeCPUs = []int{2, 4, 8, maxCPUs}
 // placedGrowth is how much more a node of any cluster receives and holds than one of three, if many tenants are placed.
 const placedGrowth = 1.3
 
+// directoryBytes is the memory of a person's entry in the directory: 960 bytes of heap, and a quarter more as headroom. Every
+// node holds it, wherever the clients are.
+const directoryBytes = 1200
+
 // plan is the hardware for a number of people.
 type plan struct{ clusters, nodes, cpus int }
 
@@ -31,7 +35,9 @@ func (m Model) capacity(nodes, cpus int) int {
 
 // placedCapacity is like capacity for many tenants whose clients are placed.
 func (m Model) placedCapacity(nodes, cpus int) int {
-	return max(m.capacity(nodes, cpus), m.capacityAt(nodes, cpus, m.person(topology.Replicas, pageShare).times(placedGrowth)))
+	directories := Cost{Memory: directoryBytes * float64(max(nodes-1-topology.Replicas, 0))}
+	each := m.person(topology.Replicas, pageShare).times(placedGrowth).plus(directories)
+	return max(m.capacity(nodes, cpus), m.capacityAt(nodes, cpus, each))
 }
 
 func (m Model) capacityAt(nodes, cpus int, each Cost) int {

@@ -33,7 +33,7 @@ func TestTables(t *testing.T) {
 		"| and again for each node but the first | 1.0 µs | 2.0 KiB |",
 		"| 10,000 | 1 | 3 | 2 CPUs, 4 GiB |",
 		"| 1,000,000 | 1 | 9 | 12 CPUs, 24 GiB | 5.3 CPUs, 5.9 GiB | 133,333 |", // eight nodes are half used, and one may be lost
-		"| 64 | 3,690,000 | 57,000 | 6,910,000 |",                               // 63 × 5.99 CPUs for 102 µs each, or placed for 1.3 × 42 µs
+		"| 64 | 3,690,000 | 57,000 | 6,220,000 |",                               // 63 × 5.99 CPUs for 102 µs each, or placed 63 × 11.9 GiB for 126 KiB
 	} {
 		if !strings.Contains(text, row) {
 			t.Errorf("no row %q in\n%s", row, text)
