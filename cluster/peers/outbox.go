@@ -633,7 +633,7 @@ func (o *outbox) writeHeader(e *messages.Envelope) {
 // encode marshals an envelope. If that fails, it drops the messages and encodes only the header, so that the peer sees
 // no gap in the sequence numbers.
 func (o *outbox) encode(e *messages.Envelope) *messages.Frame {
-	b, err := e.MarshalVT()
+	b, err := marshal(e, o.peers.panics)
 	if err != nil {
 		o.peers.warnings.Warn(o.to.ID, "discarded messages for a peer that could not be encoded", "error", err)
 		e.Routed, e.Returned, e.Notifies = nil, nil, nil

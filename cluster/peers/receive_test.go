@@ -253,7 +253,7 @@ func TestMissingEnvelopesAreRequestedAtOnce(t *testing.T) {
 	})
 }
 
-func framed(e *messages.Envelope) *messages.Frame { return new(outbox).encode(e) }
+func framed(e *messages.Envelope) *messages.Frame { return (&outbox{peers: new(Peers)}).encode(e) }
 
 func TestStatesFromBeforeAPeersReturnOnlyReleaseTheirWatchers(t *testing.T) {
 	for _, dropped := range []bool{false, true} {

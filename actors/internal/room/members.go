@@ -72,6 +72,10 @@ func (r *room) exchange(before *messages.RoomEntry, after placed) {
 	r.invalidate()
 	if after.RoomEntry != nil {
 		m := r.join(after.Mri)
+		if i := m.indexOf(before, after.copy); i >= 0 { // the usual case: a member types, or has new data
+			m.entries = append(slices.Delete(m.entries, i, i+1), after)
+			return
+		}
 		m.entries = append(m.entries, after)
 		r.service.entries++
 	}
@@ -101,11 +105,16 @@ func (r *room) join(mri string) *member {
 	return m
 }
 
+// indexOf returns -1 if the member lacks the entry.
+func (m *member) indexOf(e *messages.RoomEntry, from *list) int {
+	return slices.IndexFunc(m.entries, func(x placed) bool { return x.RoomEntry == e && x.copy == from })
+}
+
 // remove takes an entry of a copy, or of this gateway if that is nil, from its member.
 func (r *room) remove(e *messages.RoomEntry, from *list) {
 	at, _ := r.find(e.Mri)
 	s, m := r.service, r.members[at]
-	i := slices.IndexFunc(m.entries, func(x placed) bool { return x.RoomEntry == e && x.copy == from })
+	i := m.indexOf(e, from)
 	s.entries--
 	if m.entries = slices.Delete(m.entries, i, i+1); len(m.entries) > 0 {
 		return

@@ -23,18 +23,19 @@ type room struct {
 	service *Service
 	name    string
 	address cluster.Address
+	shard   uint16 // of address
 	visits  map[*visit]struct{}
 	readers []*reader
 	usedAt  time.Time // when the room last had a visit or a reader
 
 	own      list
-	unsent   map[uint64]struct{} // the ids of the own entries that have changed since the last message
-	sentTick int64               // the tick during which the last message was sent
-	copies   map[string]*list    // by the name of their gateway
-	synced   bool                // the actor has answered the last whole list
-	syncAt   time.Time           // when the whole list is sent next, unless synced
-	syncs    int                 // the number of whole lists that await an answer
-	cutAt    time.Time           // when the actor was last out of reach
+	unsent   []uint64         // the ids of the own entries that have changed since the last message; may repeat
+	sentTick int64            // the tick during which the last message was sent
+	copies   map[string]*list // by the name of their gateway
+	synced   bool             // the actor has answered the last whole list
+	syncAt   time.Time        // when the whole list is sent next, unless synced
+	syncs    int              // the number of whole lists that await an answer
+	cutAt    time.Time        // when the actor was last out of reach
 
 	members []*member // sorted by MRI
 	sights
@@ -42,14 +43,11 @@ type room struct {
 
 // putOwn changes an entry of this gateway. Either entry may be nil.
 func (r *room) putOwn(x *visit, before, after *messages.RoomEntry) {
-	if r.unsent == nil {
-		r.unsent = map[uint64]struct{}{}
-	}
 	if after != nil {
-		r.own.entries[after.Id], r.unsent[after.Id] = after, struct{}{}
+		r.own.entries[after.Id], r.unsent = after, append(r.unsent, after.Id)
 	} else {
 		delete(r.own.entries, before.Id)
-		r.unsent[before.Id] = struct{}{}
+		r.unsent = append(r.unsent, before.Id)
 	}
 	r.service.outgoing[r] = struct{}{}
 	r.exchange(before, placed{RoomEntry: after, visit: x})
@@ -77,7 +75,8 @@ func (r *room) send(now time.Time) {
 		m.WantsAll, r.syncAt = true, now.Add(min(syncTimeout<<min(r.syncs, 4), renewEvery))
 		r.syncs++
 	} else {
-		for id := range r.unsent {
+		slices.Sort(r.unsent)
+		for _, id := range slices.Compact(r.unsent) {
 			if e := r.own.entries[id]; e != nil {
 				m.Entries = append(m.Entries, e)
 			} else {
@@ -178,15 +177,16 @@ func (r *room) graceOver(deadline, now time.Time) bool {
 	return due(deadline, now)
 }
 
-// check is the periodic look at a room. It ends what has run out, and closes the room once it is unused.
-func (r *room) check(now time.Time) {
+// noteCut records the time if the room may be cut off from its actor.
+func (r *room) noteCut(now time.Time) {
 	node := r.service.env.Node
-	if owner, _ := node.Table().Owner(r.address.Shard()); !r.synced || node.Suspected(owner.ID) {
+	if owner, _ := node.Table().Owner(r.shard); !r.synced || node.Suspected(owner.ID) {
 		r.cutAt = now
 	}
-	for x := range r.visits {
-		x.check(now)
-	}
+}
+
+// check is the periodic look at a room, and follows checkVisits. It ends what has run out, and closes an unused room.
+func (r *room) check(now time.Time) {
 	r.checkCopies(now)
 	if len(r.visits)+len(r.readers) > 0 {
 		r.usedAt = now

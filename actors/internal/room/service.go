@@ -162,7 +162,7 @@ func (s *Service) Work() {
 func (s *Service) resync(shards *shard.Set, now time.Time) {
 	for _, r := range s.rooms {
 		r.checkCopies(now)
-		if shards.Has(r.address.Shard()) {
+		if shards.Has(r.shard) {
 			r.resync(now.Add(env.RegisterAgainWithin / 2)) // the other members may not have the new table yet
 		}
 	}
@@ -187,6 +187,10 @@ func (s *Service) Tick() {
 	if !now.Before(s.checkAt) {
 		s.checkAt = now.Add(checkEvery - checkEvery/20) // the tenth tick from now, even if that comes a little early
 		s.ruledOut = s.checkMembers()
+		for _, r := range s.rooms {
+			r.noteCut(now)
+		}
+		s.checkVisits(now)
 		for _, r := range s.rooms {
 			r.check(now)
 		}
@@ -233,7 +237,7 @@ func (s *Service) open(tenant presence.TenantID, name string, now time.Time) (*r
 	address := Address(tenant, name)
 	r := s.rooms[address.ID]
 	if r == nil {
-		r = &room{service: s, name: name, address: address, visits: map[*visit]struct{}{}, copies: map[string]*list{}}
+		r = &room{service: s, name: name, address: address, shard: address.Shard(), visits: map[*visit]struct{}{}, copies: map[string]*list{}}
 		r.own.entries = map[uint64]*messages.RoomEntry{}
 		s.rooms[address.ID], s.outgoing[r] = r, struct{}{}
 	}

@@ -2,9 +2,7 @@ package room
 
 import (
 	"maps"
-	"runtime"
 	"slices"
-	"sync"
 	"time"
 )
 
@@ -115,7 +113,7 @@ func (u *updater) update(r *room) {
 // updateVisit reports whether the viewer is up to date.
 func (u *updater) updateVisit(x *visit) bool {
 	r, v := x.room, x.visitor
-	phase := r.service.tick + int64(r.address.Shard()) // large rooms take turns
+	phase := r.service.tick + int64(r.shard) // large rooms take turns
 	if x.sent == nil && u.now.Before(x.firstAt) || x.sent != nil && phase%paceTicks(x.sent.total) != 0 {
 		return false
 	}
@@ -146,36 +144,19 @@ func (u *updater) updateVisit(x *visit) bool {
 	return true
 }
 
-const (
-	// minShare is the smallest number of rooms that is worth a goroutine.
-	minShare = 32
-	// flushSlice is the number of connections that are written in one turn of a run queue.
-	flushSlice = 64
-)
+// flushSlice is the number of connections that are written in one turn of a run queue.
+const flushSlice = 64
 
 // updateAll sends the frames that are due, in one write for each connection. It works on all CPUs if there are many rooms,
 // and leaves the writes to the run queues.
 func (s *Service) updateAll(now time.Time) {
-	rooms := slices.Collect(maps.Keys(s.unsettled))
-	updaters := make([]updater, min(max(len(rooms)/minShare, 1), runtime.GOMAXPROCS(0)))
-	work := func(i int) {
-		updaters[i] = updater{now: now, frames: map[step]*Frame{}}
-		for _, r := range rooms[i*len(rooms)/len(updaters) : (i+1)*len(rooms)/len(updaters)] {
-			updaters[i].update(r)
+	updaters := inShares(s, slices.Collect(maps.Keys(s.unsettled)), func(rooms []*room) updater {
+		u := updater{now: now, frames: map[step]*Frame{}}
+		for _, r := range rooms {
+			u.update(r)
 		}
-	}
-	if len(updaters) == 1 {
-		work(0)
-	} else {
-		var working sync.WaitGroup
-		for i := range updaters {
-			working.Go(func() {
-				defer s.env.Panics.All("the frames of rooms")
-				work(i)
-			})
-		}
-		working.Wait()
-	}
+		return u
+	})
 	for _, u := range updaters {
 		for _, r := range u.settled {
 			delete(s.unsettled, r)

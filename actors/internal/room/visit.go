@@ -2,6 +2,7 @@ package room
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -90,7 +91,39 @@ func (x *visit) restart(now time.Time) {
 	x.room.unsettle()
 }
 
-// check is the periodic look at a visit.
+// checkVisits is the periodic look at all visits. Few have changed, and it finds those on all CPUs.
+func (s *Service) checkVisits(now time.Time) {
+	changed := inShares(s, slices.Collect(maps.Values(s.rooms)), func(rooms []*room) (found []*visit) {
+		for _, r := range rooms {
+			for x := range r.visits {
+				if !x.steady(now) {
+					found = append(found, x)
+				}
+			}
+		}
+		return found
+	})
+	for _, x := range slices.Concat(changed...) {
+		if _, lasts := x.room.visits[x]; lasts {
+			x.check(now)
+		}
+	}
+}
+
+// steady reports whether check would certainly change nothing. It changes nothing itself.
+func (x *visit) steady(now time.Time) bool {
+	v, e := x.visitor, x.entry
+	if !v.absentUntil().IsZero() || x.room.service.ruledOut != nil || x.request.Allowed() != nil || v.seesNobody() != x.seesNobody {
+		return false
+	}
+	return e == nil && x.request.Listen || e != nil && !e.Absent && e.Typing == x.types(now)
+}
+
+func (x *visit) types(now time.Time) bool {
+	return x.request.Typing && !due(x.request.at.Add(TypingTime), now)
+}
+
+// check brings a visit up to date with its connection and the time.
 func (x *visit) check(now time.Time) {
 	if v := x.visitor; !v.disconnected() {
 		if err := cmp.Or(x.room.service.ruledOut, x.request.Allowed()); err != nil {
@@ -115,7 +148,7 @@ func (x *visit) follow(now time.Time) {
 		}
 		return
 	}
-	typing := x.request.Typing && !absent && !due(x.request.at.Add(TypingTime), now)
+	typing := !absent && x.types(now)
 	before := x.entry
 	if before != nil && before.Typing == typing && before.Absent == absent && before.Data == x.request.Data {
 		return
