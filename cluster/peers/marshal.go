@@ -2,10 +2,9 @@ package peers
 
 import (
 	"errors"
-	"runtime"
 	"slices"
-	"sync"
 
+	"rollcall/internal/base/parallel"
 	"rollcall/messages"
 	"rollcall/panics"
 )
@@ -17,22 +16,16 @@ const minShare = 128
 // one message with all their fields.
 func marshal(e *messages.Envelope, log *panics.Log) ([]byte, error) {
 	all := e.Notifies
-	shares := min(len(all)/minShare, runtime.GOMAXPROCS(0))
+	shares := parallel.Shares(len(all), minShare)
 	if shares < 2 {
 		return e.MarshalVT()
 	}
 	parts, errs := make([][]byte, shares+1), make([]error, shares+1)
-	var encoding sync.WaitGroup
-	for i := range shares {
-		share := &messages.Envelope{Notifies: all[i*len(all)/shares : (i+1)*len(all)/shares]}
-		encoding.Go(func() {
-			defer log.All("the encoding of states for another node")
-			parts[i+1], errs[i+1] = share.MarshalVT()
-		})
-	}
+	parallel.Divide(log, "the encoding of states for another node", all, shares, func(i int, share []*messages.Notify) {
+		parts[i+1], errs[i+1] = (&messages.Envelope{Notifies: share}).MarshalVT()
+	})
 	e.Notifies = nil
 	parts[0], errs[0] = e.MarshalVT()
 	e.Notifies = all
-	encoding.Wait()
 	return slices.Concat(parts...), errors.Join(errs...)
 }

@@ -9,7 +9,7 @@ import (
 	"rollcall/messages"
 )
 
-// The places of the two encodings in a RoomFrame. One goroutine sends all such frames, so they need no lock.
+// The places of the two encodings in a RoomFrame. One goroutine sends all frames of a room, so they need no lock.
 const (
 	jsonEncoding = iota
 	protoEncoding

@@ -31,6 +31,7 @@ type Observer struct {
 	gw     *Gateway
 	wake   chan struct{}
 	behind atomic.Bool // set while registrations are waiting to be sent
+	prompt atomic.Bool // see SetPrompt
 
 	mu    sync.Mutex
 	inbox observerInbox
@@ -76,6 +77,9 @@ type observed struct {
 // call.
 func (o *Observer) Wake() <-chan struct{} { return o.wake }
 
+// SetPrompt says whether every state that arrives signals Wake.
+func (o *Observer) SetPrompt(on bool) { o.prompt.Store(on) }
+
 // put stores a state in the inbox. A new block does not change the version, so of two states with equal versions the
 // one that arrives later is kept.
 func (o *Observer) put(u *Update, blocked []uint64) {
@@ -90,7 +94,7 @@ func (o *Observer) put(u *Update, blocked []uint64) {
 		old.doubted = true
 		o.inbox.states[u.Publisher] = old
 	}
-	if len(o.inbox.states) >= observerWave/2 || u.of == nil {
+	if len(o.inbox.states) >= observerWave/2 || u.of == nil || o.prompt.Load() {
 		select {
 		case o.wake <- struct{}{}:
 		default: // a signal is already pending

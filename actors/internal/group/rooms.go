@@ -5,8 +5,8 @@ import (
 	"rollcall/presence"
 )
 
-// A gateway has one Observer, which only one goroutine may call. So the Service's goroutine also runs the gateway's rooms,
-// and its Tally holds the states of their members.
+// A gateway has one Observer, which only one goroutine may call. So the Service's Tally also holds the states of the rooms'
+// members, and its goroutine passes them on.
 
 // Rooms returns the rooms of this gateway.
 func (s *Service) Rooms() *room.Service { return s.rooms }

@@ -119,13 +119,17 @@ func Start(c Config) *Service {
 		defer s.env.Panics.All("the watches of groups")
 		s.run(ctx)
 	})
+	s.running.Go(func() {
+		defer s.env.Panics.All("the rooms")
+		s.rooms.Run(ctx)
+	})
 	return s
 }
 
 // Directory returns a tenant's current directory. It must not block.
 type Directory func(presence.TenantID) *directory.Snapshot
 
-// Close stops the Service and waits for its goroutine.
+// Close stops the Service and waits for its goroutines.
 func (s *Service) Close() {
 	s.stop()
 	s.running.Wait()
@@ -144,27 +148,26 @@ func (s *Service) schedule(v *Viewer) {
 	}
 }
 
-// run is the Service's goroutine. Its ticker runs only while there are groups to count, or rooms.
+// run is the Service's goroutine. Its ticker runs only while there are groups to count, or members of rooms.
 func (s *Service) run(ctx context.Context) {
 	var ticks <-chan time.Time
+	members := s.rooms.States()
 	for {
 		select {
 		case <-s.wake:
 			s.takeRequests()
 		case <-s.observer.Wake():
 			s.poll()
-		case <-s.rooms.Wake():
-			s.rooms.Work()
+		case <-members.Wake():
+			members.Work()
+			s.observer.SetPrompt(!members.Idle())
 			s.poll()
 		case <-ticks:
 			s.onTick()
-			if s.rooms.Tick(); s.rooms.Idle() {
-				s.poll() // the last tick must leave nobody observed
-			}
 		case <-ctx.Done():
 			return
 		}
-		if len(s.tenants) == 0 && s.rooms.Idle() {
+		if len(s.tenants) == 0 && members.Idle() {
 			ticks = nil
 		} else if ticks == nil {
 			ticks = time.Tick(Tick)
@@ -176,7 +179,7 @@ func (s *Service) poll() {
 	s.observer.Remove(s.tally.Sweep())
 	s.observer.Poll(time.Now(), func(u presence.UserID, state *presence.State, blocked []uint64) {
 		s.tally.Set(u, state, blocked)
-		s.rooms.OnState(u)
+		s.rooms.States().Changed(u)
 	})
 }
 

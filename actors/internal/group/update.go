@@ -1,10 +1,9 @@
 package group
 
 import (
-	"runtime"
 	"slices"
-	"sync"
 
+	"rollcall/internal/base/parallel"
 	"rollcall/internal/directory/groupcount"
 )
 
@@ -46,25 +45,12 @@ type updater struct {
 
 // updateAll updates the viewers, on all CPUs if there are many.
 func (s *Service) updateAll(viewers []*Viewer) {
-	work := func(share []*Viewer) {
+	parallel.Divide(s.env.Panics, "the watches of groups", viewers, parallel.Shares(len(viewers), minShare), func(_ int, share []*Viewer) {
 		u := updater{tally: &s.tally, tick: s.tick, spread: len(s.viewers) >= ManyViewers}
 		for _, v := range share {
 			u.update(v)
 		}
-	}
-	size := max(len(viewers)/runtime.GOMAXPROCS(0)+1, minShare)
-	if len(viewers) <= size {
-		work(viewers)
-		return
-	}
-	var helpers sync.WaitGroup
-	for share := range slices.Chunk(viewers, size) {
-		helpers.Go(func() {
-			defer s.env.Panics.All("the watches of groups")
-			work(share)
-		})
-	}
-	helpers.Wait()
+	})
 }
 
 // outcome is what a look at some watches has found, as a bit set.

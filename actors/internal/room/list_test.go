@@ -8,9 +8,8 @@ import (
 )
 
 func TestALostCopyTakesOnlyAWholeListThatIsNotOlder(t *testing.T) {
-	s, l := &Service{}, &list{seq: 5}
-	s.reset()
-	(&room{service: s}).lose(l, time.Now())
+	w, l := newWorker(&Service{}, 0), &list{seq: 5}
+	(&room{worker: w}).lose(l, time.Now())
 	for m, want := range map[*messages.RoomList]bool{{Seq: 4}: false, {Seq: 5}: true, {Seq: 6, Base: 5}: false} {
 		if got := !l.outdated(m) && l.follows(m); got != want {
 			t.Errorf("%v is taken: %t", m, got)

@@ -8,22 +8,12 @@ import (
 	"rollcall/presence"
 )
 
-// People supplies the states of users. The Service is told of a change by OnState.
-type People interface {
-	// Hold starts to follow a user, until Release.
-	Hold(presence.UserID)
-	Release(presence.UserID)
-	// State returns a user's public state, or nil if it is not known yet, and the hashes of the viewers whom they block.
-	State(presence.UserID) (state *presence.State, blocked []uint64)
-}
-
-// person is a user who is a member of some of this gateway's rooms.
+// person is a user who is a member of some of a worker's rooms.
 type person struct {
-	id           presence.UserID
-	availability presence.Availability
-	activity     presence.Activity
-	blocked      []uint64
-	places       []*member
+	id    presence.UserID
+	known bool // the status has arrived
+	status
+	places []*member
 }
 
 // member is a person with all their entries in one room.
@@ -41,17 +31,12 @@ type placed struct {
 	copy  *list
 }
 
-// OnState is called after a user's state or blocks may have changed.
-func (s *Service) OnState(u presence.UserID) {
-	p := s.people[u]
-	if p == nil {
+func (w *worker) onState(u presence.UserID, is status) {
+	p := w.people[u]
+	if p == nil || p.known && is.availability == p.availability && is.activity == p.activity && slices.Equal(is.blocked, p.blocked) {
 		return
 	}
-	state, blocked := s.states.State(u)
-	if state == nil || state.Availability == p.availability && state.Activity == p.activity && slices.Equal(blocked, p.blocked) {
-		return
-	}
-	p.availability, p.activity, p.blocked = state.Availability, state.Activity, blocked
+	p.known, p.status = true, is
 	for _, m := range p.places {
 		m.room.invalidate()
 	}
@@ -72,12 +57,8 @@ func (r *room) exchange(before *messages.RoomEntry, after placed) {
 	r.invalidate()
 	if after.RoomEntry != nil {
 		m := r.join(after.Mri)
-		if i := m.indexOf(before, after.copy); i >= 0 { // the usual case: a member types, or has new data
-			m.entries = append(slices.Delete(m.entries, i, i+1), after)
-			return
-		}
 		m.entries = append(m.entries, after)
-		r.service.entries++
+		r.worker.countEntries(1)
 	}
 	if before != nil {
 		r.remove(before, after.copy)
@@ -92,38 +73,32 @@ func (r *room) join(mri string) *member {
 	if found {
 		return r.members[at]
 	}
-	s, id := r.service, presence.UserID{Tenant: r.address.ID.Tenant, MRI: mri}
-	p := s.people[id]
+	w, id := r.worker, presence.UserID{Tenant: r.address.ID.Tenant, MRI: mri}
+	p := w.people[id]
 	if p == nil {
 		p = &person{id: id}
-		s.people[id] = p
-		s.states.Hold(id)
-		s.OnState(id)
+		w.people[id] = p
+		w.states.setHeld(id, w, true)
 	}
 	m := &member{room: r, person: p}
 	p.places, r.members = append(p.places, m), slices.Insert(r.members, at, m)
 	return m
 }
 
-// indexOf returns -1 if the member lacks the entry.
-func (m *member) indexOf(e *messages.RoomEntry, from *list) int {
-	return slices.IndexFunc(m.entries, func(x placed) bool { return x.RoomEntry == e && x.copy == from })
-}
-
 // remove takes an entry of a copy, or of this gateway if that is nil, from its member.
 func (r *room) remove(e *messages.RoomEntry, from *list) {
 	at, _ := r.find(e.Mri)
-	s, m := r.service, r.members[at]
-	i := m.indexOf(e, from)
-	s.entries--
+	w, m := r.worker, r.members[at]
+	i := slices.IndexFunc(m.entries, func(x placed) bool { return x.RoomEntry == e && x.copy == from })
+	w.countEntries(-1)
 	if m.entries = slices.Delete(m.entries, i, i+1); len(m.entries) > 0 {
 		return
 	}
 	r.members = slices.Delete(r.members, at, at+1)
 	p := m.person
 	if p.places = slices.DeleteFunc(p.places, func(other *member) bool { return other == m }); len(p.places) == 0 {
-		delete(s.people, p.id)
-		s.states.Release(p.id)
+		delete(w.people, p.id)
+		w.states.setHeld(p.id, w, false)
 	}
 }
 

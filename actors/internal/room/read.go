@@ -3,12 +3,13 @@ package room
 import (
 	"context"
 	"slices"
+	"time"
 
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
-// maxReaders bounds the reads that wait for the Service's goroutine.
+// maxReaders bounds the reads that wait for a worker.
 const maxReaders = 10_000
 
 // Reading is a whole room at one moment, as an application sees it.
@@ -30,7 +31,7 @@ func (s *Service) Read(ctx context.Context, tenant presence.TenantID, name strin
 		return Reading{}, err
 	}
 	r := &reader{tenant: tenant, room: name, left: ctx.Done(), done: make(chan error, 1)}
-	s.post(func(in *inbox) {
+	s.workerOf(Address(tenant, name)).post(func(in *inbox) {
 		if len(in.readers) < maxReaders {
 			in.readers = append(in.readers, r)
 		} else {
@@ -43,6 +44,16 @@ func (s *Service) Read(ctx context.Context, tenant presence.TenantID, name strin
 	case <-ctx.Done():
 		return Reading{}, messages.ErrMoved.With("the node that has the room, or one of its members, does not answer: try again")
 	}
+}
+
+func (w *worker) takeReader(x *reader, now time.Time) {
+	r, err := w.open(x.tenant, x.room, now)
+	if err != nil {
+		x.done <- err
+		return
+	}
+	r.readers = append(r.readers, x)
+	r.unsettle()
 }
 
 // answerReaders answers the readers if all is known, and reports whether none is left.
@@ -58,7 +69,7 @@ func (r *room) answerReaders() bool {
 	if len(r.readers) == 0 {
 		return true
 	}
-	if !r.synced || slices.ContainsFunc(r.members, func(m *member) bool { state, _ := r.service.states.State(m.person.id); return state == nil }) {
+	if !r.synced || slices.ContainsFunc(r.members, func(m *member) bool { return !m.person.known }) {
 		return false
 	}
 	var all Reading

@@ -20,7 +20,7 @@ const (
 
 // room is a room in which this gateway has visitors.
 type room struct {
-	service *Service
+	worker  *worker
 	name    string
 	address cluster.Address
 	shard   uint16 // of address
@@ -49,7 +49,7 @@ func (r *room) putOwn(x *visit, before, after *messages.RoomEntry) {
 		delete(r.own.entries, before.Id)
 		r.unsent = append(r.unsent, before.Id)
 	}
-	r.service.outgoing[r] = struct{}{}
+	r.worker.outgoing[r], r.worker.touched = struct{}{}, append(r.worker.touched, r)
 	r.exchange(before, placed{RoomEntry: after, visit: x})
 }
 
@@ -59,16 +59,16 @@ func (r *room) resync(at time.Time) {
 		r.synced, r.syncAt = false, at
 	}
 	r.syncs = 0
-	r.service.outgoing[r] = struct{}{}
+	r.worker.outgoing[r] = struct{}{}
 }
 
 // send tells the actor what has changed. It sends the whole list if that is due, and otherwise the changes, which may be
 // none.
 func (r *room) send(now time.Time) {
-	s := r.service
-	m := &messages.RoomList{Gateway: s.env.Node.Name, Base: r.own.seq}
+	w := r.worker
+	m := &messages.RoomList{Gateway: w.env.Node.Name, Base: r.own.seq}
 	if len(r.unsent) > 0 || r.own.seq == 0 {
-		r.own.seq = s.nextNumber()
+		r.own.seq = w.nextNumber()
 	}
 	if r.syncDue(now) {
 		m = r.own.whole(m.Gateway)
@@ -84,8 +84,8 @@ func (r *room) send(now time.Time) {
 			}
 		}
 	}
-	m.Seq, r.unsent, r.sentTick, r.own.heardAt = r.own.seq, nil, s.tick, now
-	s.tell(r.address, m)
+	m.Seq, r.unsent, r.sentTick, r.own.heardAt = r.own.seq, nil, w.tick, now
+	w.tell(r.address, m)
 }
 
 func (r *room) syncDue(now time.Time) bool { return !r.synced && !now.Before(r.syncAt) }
@@ -113,7 +113,7 @@ func (r *room) onNews(m *messages.RoomNews, now time.Time) {
 func (r *room) onList(m *messages.RoomList, now time.Time) {
 	l := r.copies[m.Gateway]
 	switch {
-	case m.Gateway == r.service.env.Node.Name, l.outdated(m):
+	case m.Gateway == r.worker.env.Node.Name, l.outdated(m):
 	case !l.follows(m):
 		if r.synced {
 			r.resync(now)
@@ -155,11 +155,11 @@ func (r *room) lose(l *list, now time.Time) {
 // checkCopies marks the copies of lost gateways, and drops them after the grace period.
 func (r *room) checkCopies(now time.Time) {
 	for gateway, l := range r.copies {
-		if !r.service.env.IsMember(gateway) {
+		if !r.worker.env.IsMember(gateway) {
 			r.lose(l, now)
 		}
 		switch {
-		case l.lost() && r.graceOver(l.lostAt.Add(r.service.grace(r.address.ID.Tenant)), now):
+		case l.lost() && r.graceOver(l.lostAt.Add(r.worker.grace(r.address.ID.Tenant)), now):
 			r.dropCopy(gateway, now)
 		case !l.lost() && now.Sub(l.heardAt) > listLease: // the actor's messages have stopped, or this process was paused
 			r.lose(l, now)
@@ -179,20 +179,24 @@ func (r *room) graceOver(deadline, now time.Time) bool {
 
 // noteCut records the time if the room may be cut off from its actor.
 func (r *room) noteCut(now time.Time) {
-	node := r.service.env.Node
+	node := r.worker.env.Node
 	if owner, _ := node.Table().Owner(r.shard); !r.synced || node.Suspected(owner.ID) {
 		r.cutAt = now
 	}
 }
 
-// check is the periodic look at a room, and follows checkVisits. It ends what has run out, and closes an unused room.
+// check is the periodic look at a room. It ends what has run out, and closes an unused room.
 func (r *room) check(now time.Time) {
+	r.noteCut(now)
+	for x := range r.visits {
+		x.check(now)
+	}
 	r.checkCopies(now)
 	if len(r.visits)+len(r.readers) > 0 {
 		r.usedAt = now
 	}
 	if now.Sub(r.usedAt) >= lingerTime {
-		r.service.close(r, now)
+		r.worker.close(r, now)
 	} else if now.Sub(r.own.heardAt) >= renewEvery {
 		r.send(now)
 	}

@@ -1,7 +1,6 @@
 package room
 
 import (
-	"maps"
 	"slices"
 	"time"
 )
@@ -30,7 +29,7 @@ func (r *room) invalidate() {
 }
 
 // unsettle has the next tick look at the room's viewers.
-func (r *room) unsettle() { r.service.unsettled[r] = struct{}{} }
+func (r *room) unsettle() { r.worker.unsettled[r] = struct{}{} }
 
 var emptyView = &view{}
 
@@ -71,8 +70,8 @@ func (r *room) viewFor(v *Visitor) *view {
 // A gateway that has had the room open for a grace period still lists all who may return, so the missing ones have left.
 // Only the entry of a member in the view may prove that, since the room's own age would reveal visitors who hide.
 func (r *room) graceOfMissing(v *view, now time.Time) time.Duration {
-	grace := r.service.grace(r.address.ID.Tenant)
-	before := r.service.env.Latest(now).Add(-grace).UnixMicro()
+	grace := r.worker.grace(r.address.ID.Tenant)
+	before := r.worker.env.Latest(now).Add(-grace).UnixMicro()
 	for _, m := range v.members {
 		at, _ := r.find(m.User)
 		if slices.ContainsFunc(r.members[at].entries, func(e placed) bool { return e.visit != nil && e.Entered < before }) {
@@ -88,33 +87,23 @@ type step struct {
 	size     int
 }
 
-// updater brings the viewers of rooms up to date. Several can work on different rooms at once.
-type updater struct {
-	now       time.Time
-	frames    map[step]*Frame // those of the present room
-	settled   []*room         // the rooms whose viewers are all up to date
-	unflushed []*Visitor
-}
-
-// update queues the frames of a room that are due.
-func (u *updater) update(r *room) {
-	settled := r.answerReaders()
-	clear(u.frames)
+// update queues the frames of a room that are due, and reports whether all its viewers are up to date.
+func (r *room) update(now time.Time) (settled bool) {
+	settled = r.answerReaders()
+	defer clear(r.worker.frames)
 	for x := range r.visits {
-		if !x.visitor.disconnected() && !u.updateVisit(x) {
+		if !x.visitor.disconnected() && !x.update(now) {
 			settled = false
 		}
 	}
-	if settled {
-		u.settled = append(u.settled, r)
-	}
+	return settled
 }
 
-// updateVisit reports whether the viewer is up to date.
-func (u *updater) updateVisit(x *visit) bool {
-	r, v := x.room, x.visitor
-	phase := r.service.tick + int64(r.shard) // large rooms take turns
-	if x.sent == nil && u.now.Before(x.firstAt) || x.sent != nil && phase%paceTicks(x.sent.total) != 0 {
+// update reports whether the viewer is up to date.
+func (x *visit) update(now time.Time) bool {
+	r, v, w := x.room, x.visitor, x.room.worker
+	phase := w.tick + int64(r.shard) // large rooms take turns
+	if x.sent == nil && now.Before(x.firstAt) || x.sent != nil && phase%paceTicks(x.sent.total) != 0 {
 		return false
 	}
 	v.calling.Lock()
@@ -122,58 +111,40 @@ func (u *updater) updateVisit(x *visit) bool {
 	if !v.conn.Ready() {
 		return false
 	}
-	key := step{x.sent, r.viewFor(v), x.request.Size}
+	key := step{x.sent, r.viewFor(v.Visitor), x.request.Size}
 	if key.from == key.to {
 		return true
 	}
-	f, made := u.frames[key]
+	f, made := w.frames[key]
 	if !made {
 		if f = difference(key.from, key.to, key.size); f != nil {
 			f.Room = r.name
 		}
 		if key.from == nil {
-			f.Grace = r.graceOfMissing(key.to, u.now)
+			f.Grace = r.graceOfMissing(key.to, now)
 		}
-		u.frames[key] = f
+		w.frames[key] = f
 	}
 	if x.sent = key.to; f != nil {
 		if v.conn.SendRoom(f); !v.unflushed {
-			v.unflushed, u.unflushed = true, append(u.unflushed, v)
+			v.unflushed, w.unflushed = true, append(w.unflushed, v)
 		}
 	}
 	return true
 }
 
-// flushSlice is the number of connections that are written in one turn of a run queue.
-const flushSlice = 64
-
-// updateAll sends the frames that are due, in one write for each connection. It works on all CPUs if there are many rooms,
-// and leaves the writes to the run queues.
-func (s *Service) updateAll(now time.Time) {
-	updaters := inShares(s, slices.Collect(maps.Keys(s.unsettled)), func(rooms []*room) updater {
-		u := updater{now: now, frames: map[step]*Frame{}}
-		for _, r := range rooms {
-			u.update(r)
-		}
-		return u
-	})
-	for _, u := range updaters {
-		for _, r := range u.settled {
-			delete(s.unsettled, r)
-		}
-		for some := range slices.Chunk(u.unflushed, flushSlice) {
-			s.env.Node.Go(func() {
-				for _, v := range some {
-					v.flush()
-				}
-			})
+// updateAll sends the frames that are due, in one write for each connection.
+func (w *worker) updateAll(now time.Time) {
+	for r := range w.unsettled {
+		if r.update(now) {
+			delete(w.unsettled, r)
 		}
 	}
-}
-
-func (v *Visitor) flush() {
-	v.calling.Lock()
-	defer v.calling.Unlock()
-	v.unflushed = false
-	v.conn.Flush()
+	for _, v := range w.unflushed {
+		v.unflushed = false
+		v.calling.Lock()
+		v.conn.Flush()
+		v.calling.Unlock()
+	}
+	w.unflushed = emptied(w.unflushed)
 }

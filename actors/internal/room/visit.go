@@ -2,8 +2,6 @@ package room
 
 import (
 	"cmp"
-	"maps"
-	"slices"
 	"time"
 
 	"rollcall/messages"
@@ -13,14 +11,16 @@ import (
 // members' states have arrived by then. Waiting for them would reveal people who hide.
 const firstFrameAfter = 25 * time.Millisecond
 
-// maxWaiting bounds one user's closed connections whose entries wait at a gateway. Otherwise somebody who keeps reconnecting
-// could fill it.
-const maxWaiting = 20
-
 // visit is one connection's stay in a room.
 type visit struct {
-	visitor *Visitor
-	room    *room
+	visitor *share
+
+	// These fields are guarded by the Visitor's mutex.
+	wanted *Request // the newest request; nil once the room is left
+	queued bool     // the visit is among its share's changed ones
+
+	// The other fields are used only by the worker.
+	room    *room // nil before the visit has begun, and after it has ended
 	request *Request
 	entry   *messages.RoomEntry // nil while the visitor only listens, or has been absent for too long
 
@@ -29,60 +29,49 @@ type visit struct {
 	seesNobody bool      // the result of Conn.SeesNobody at the last look
 }
 
-// takeRequests makes a visitor's visits match its requests.
-func (s *Service) takeRequests(v *Visitor, now time.Time) {
-	requests := s.requests
-	defer clear(requests)
-	closed := v.copyRequests(requests)
-	if closed && !v.disconnected() {
-		s.disconnect(v, now)
+// takeRequests makes the visits match their newest requests.
+func (sh *share) takeRequests(now time.Time) {
+	sh.mu.Lock()
+	changed, closed := sh.changed, sh.closed
+	requests := make([]*Request, len(changed))
+	for i, x := range changed {
+		requests[i], x.queued = x.wanted, false
 	}
-	for _, x := range slices.Clone(v.visits) {
-		r := requests[x.request.Room]
-		delete(requests, x.request.Room)
-		if r == nil {
-			x.end()
-			continue
+	sh.changed, sh.scheduled = nil, false
+	sh.mu.Unlock()
+	if closed && !sh.disconnected() { // the entries wait for the user's return
+		if sh.leavesAt = sh.absentUntil(); sh.leavesAt.IsZero() {
+			sh.leavesAt = now.Add(sh.worker.grace(sh.id.Tenant))
 		}
-		if r.visit != x.request.visit || r.Size != x.request.Size {
-			x.restart(now)
-		}
-		x.request = r
-		x.follow(now)
 	}
-	if closed {
-		return
-	}
-	for _, r := range requests {
-		room, err := s.open(v.id.Tenant, r.Room, now)
-		if err != nil {
-			v.refuse(r, err)
-			continue
-		}
-		x := &visit{visitor: v, room: room, request: r}
-		room.visits[x], v.visits = struct{}{}, append(v.visits, x)
-		x.restart(now)
-		x.follow(now)
+	for i, x := range changed {
+		x.take(requests[i], now)
 	}
 }
 
-// disconnect lets the entries of a closed connection wait for its user's return.
-func (s *Service) disconnect(v *Visitor, now time.Time) {
-	v.calling.Lock()
-	until := v.conn.AbsentUntil()
-	v.calling.Unlock()
-	if until.IsZero() {
-		until = now.Add(s.grace(v.id.Tenant))
-	}
-	if v.leavesAt = until; len(v.visits) == 0 {
+func (x *visit) take(r *Request, now time.Time) {
+	switch v := x.visitor; {
+	case r == nil:
+		x.end()
 		return
-	}
-	s.waiting[v.id] = append(s.waiting[v.id], v)
-	if all := s.waiting[v.id]; len(all) > maxWaiting {
-		for _, x := range slices.Clone(all[0].visits) {
-			x.end()
+	case x.room != nil:
+		if r.Size != x.request.Size {
+			x.restart(now)
 		}
+	case v.disconnected():
+		v.forget(x, r)
+		return
+	default:
+		room, err := v.worker.open(v.id.Tenant, r.Room, now)
+		if err != nil {
+			v.refuse(x, r, err)
+			return
+		}
+		x.room, room.visits[x] = room, struct{}{}
+		x.restart(now)
 	}
+	x.request = r
+	x.follow(now)
 }
 
 // restart schedules a complete frame.
@@ -91,42 +80,10 @@ func (x *visit) restart(now time.Time) {
 	x.room.unsettle()
 }
 
-// checkVisits is the periodic look at all visits. Few have changed, and it finds those on all CPUs.
-func (s *Service) checkVisits(now time.Time) {
-	changed := inShares(s, slices.Collect(maps.Values(s.rooms)), func(rooms []*room) (found []*visit) {
-		for _, r := range rooms {
-			for x := range r.visits {
-				if !x.steady(now) {
-					found = append(found, x)
-				}
-			}
-		}
-		return found
-	})
-	for _, x := range slices.Concat(changed...) {
-		if _, lasts := x.room.visits[x]; lasts {
-			x.check(now)
-		}
-	}
-}
-
-// steady reports whether check would certainly change nothing. It changes nothing itself.
-func (x *visit) steady(now time.Time) bool {
-	v, e := x.visitor, x.entry
-	if !v.absentUntil().IsZero() || x.room.service.ruledOut != nil || x.request.Allowed() != nil || v.seesNobody() != x.seesNobody {
-		return false
-	}
-	return e == nil && x.request.Listen || e != nil && !e.Absent && e.Typing == x.types(now)
-}
-
-func (x *visit) types(now time.Time) bool {
-	return x.request.Typing && !due(x.request.at.Add(TypingTime), now)
-}
-
 // check brings a visit up to date with its connection and the time.
 func (x *visit) check(now time.Time) {
 	if v := x.visitor; !v.disconnected() {
-		if err := cmp.Or(x.room.service.ruledOut, x.request.Allowed()); err != nil {
+		if err := cmp.Or(x.room.worker.ruledOut, x.request.Allowed()); err != nil {
 			x.fail(err)
 			return
 		}
@@ -145,10 +102,11 @@ func (x *visit) follow(now time.Time) {
 	if x.request.Listen || absent && (x.entry == nil || r.graceOver(until, now) || r.superseded(x.entry)) {
 		if x.withdraw(); x.visitor.disconnected() {
 			x.end()
+			x.visitor.forget(x, x.request)
 		}
 		return
 	}
-	typing := !absent && x.types(now)
+	typing := !absent && x.request.Typing && !due(x.request.at.Add(TypingTime), now)
 	before := x.entry
 	if before != nil && before.Typing == typing && before.Absent == absent && before.Data == x.request.Data {
 		return
@@ -158,9 +116,9 @@ func (x *visit) follow(now time.Time) {
 		return
 	}
 	e := &messages.RoomEntry{Mri: x.visitor.id.MRI, UserName: x.visitor.name, Data: x.request.Data, Typing: typing, Absent: absent}
-	switch stamp := r.service.stamp(now); {
+	switch stamp := r.worker.stamp(now); {
 	case before == nil:
-		e.Id, e.Entered, e.Changed = r.service.nextNumber(), stamp, stamp
+		e.Id, e.Entered, e.Changed = r.worker.nextNumber(), stamp, stamp
 	case before.Data == e.Data:
 		e.Id, e.Entered, e.Changed = before.Id, before.Entered, before.Changed
 	default:
@@ -181,19 +139,16 @@ func (x *visit) withdraw() {
 	}
 }
 
+// end takes the visit out of its room, if it is in one.
 func (x *visit) end() {
-	x.withdraw()
-	delete(x.room.visits, x)
-	v, waiting := x.visitor, x.room.service.waiting
-	if v.visits = slices.DeleteFunc(v.visits, func(other *visit) bool { return other == x }); len(v.visits) > 0 || !v.disconnected() {
-		return
-	}
-	if waiting[v.id] = slices.DeleteFunc(waiting[v.id], func(other *Visitor) bool { return other == v }); len(waiting[v.id]) == 0 {
-		delete(waiting, v.id)
+	if x.room != nil {
+		x.withdraw()
+		delete(x.room.visits, x)
+		x.room, x.sent = nil, nil
 	}
 }
 
 func (x *visit) fail(err error) {
 	x.end()
-	x.visitor.refuse(x.request, err)
+	x.visitor.refuse(x, x.request, err)
 }

@@ -2,7 +2,6 @@ package room
 
 import (
 	"fmt"
-	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -41,8 +40,7 @@ type Request struct {
 	// Allowed returns an error once the visitor may no longer be in the room. It is called every second, and must not block.
 	Allowed func() error
 
-	at    time.Time
-	visit uint64 // equal for the requests between entering and leaving
+	at time.Time
 }
 
 // Conn is a client's connection. The Service makes one call at a time, which must not block.
@@ -65,23 +63,32 @@ type Visitor struct {
 	id      presence.UserID
 	name    string
 
-	calling   sync.Mutex // held during each call of conn
-	conn      Conn
-	unflushed bool // a flush is scheduled; guarded by calling
+	calling sync.Mutex // held during each call of conn
+	conn    Conn
 
 	mu     sync.Mutex
-	wanted map[string]*Request // by room
-	serial uint64
+	visits map[string]*visit // by room
+	shares []*share
 	closed bool
+}
 
-	// These fields are used only by the Service.
-	visits   []*visit
-	leavesAt time.Time // when the entries end; zero while the connection is open
+// share is the part of a Visitor that one worker serves.
+type share struct {
+	*Visitor
+	worker *worker
+
+	// These fields are guarded by the Visitor's mutex.
+	changed   []*visit // those with a request that the worker has not taken
+	scheduled bool     // the share is in the worker's inbox
+
+	// These fields are used only by the worker.
+	leavesAt  time.Time // when the entries end; zero while the connection is open
+	unflushed bool
 }
 
 // NewVisitor returns a Visitor without rooms. name is that in the user's token. Call Close when the connection has ended.
 func (s *Service) NewVisitor(id presence.UserID, name string, c Conn) *Visitor {
-	return &Visitor{service: s, id: id, name: name, conn: c, wanted: map[string]*Request{}}
+	return &Visitor{service: s, id: id, name: name, conn: c, visits: map[string]*visit{}}
 }
 
 var (
@@ -116,57 +123,107 @@ func (v *Visitor) Enter(r Request) error {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	switch before := v.wanted[r.Room]; {
+	x := v.visits[r.Room]
+	switch {
 	case r.Size < 0 || r.Size > MaxWindow:
 		return messages.ErrBadRequest.With(fmt.Sprintf("size: a window has 0 to %d members", MaxWindow))
 	case len(r.Data) > MaxData:
 		return messages.ErrBadRequest.With(fmt.Sprintf("data: has %d bytes as JSON, want at most %d", len(r.Data), MaxData))
-	case before != nil:
-		r.visit = before.visit
-	case len(v.wanted) == MaxRooms:
+	case x != nil:
+	case len(v.visits) == MaxRooms:
 		return messages.ErrWatchLimit.With(fmt.Sprintf("a connection can be in %d rooms, leave one first", MaxRooms))
 	default:
-		v.serial++
-		r.visit = v.serial
+		x = &visit{visitor: v.shareOf(v.service.workerOf(Address(v.id.Tenant, r.Room)))}
+		v.visits[r.Room] = x
 	}
-	r.at, v.wanted[r.Room] = v.service.env.Now(), &r
-	v.service.schedule(v)
+	r.at = v.service.env.Now()
+	x.want(&r)
 	return nil
 }
 
+func (v *Visitor) shareOf(w *worker) *share {
+	for _, sh := range v.shares {
+		if sh.worker == w {
+			return sh
+		}
+	}
+	sh := &share{Visitor: v, worker: w}
+	v.shares = append(v.shares, sh)
+	return sh
+}
+
+// want passes a request to the visit's worker; nil ends the visit. The Visitor's mutex must be held.
+func (x *visit) want(r *Request) {
+	sh := x.visitor
+	if x.wanted = r; !x.queued {
+		x.queued, sh.changed = true, append(sh.changed, x)
+	}
+	if !sh.scheduled {
+		sh.scheduled = true
+		sh.worker.post(func(in *inbox) { in.shares = append(in.shares, sh) })
+	}
+}
+
 // Leave leaves a room at once. An unknown name is ignored.
-func (v *Visitor) Leave(room string) { v.change(func() { delete(v.wanted, room) }) }
+func (v *Visitor) Leave(room string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.leave(room)
+}
 
 // LeaveAll leaves all rooms at once.
-func (v *Visitor) LeaveAll() { v.change(func() { clear(v.wanted) }) }
+func (v *Visitor) LeaveAll() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for room := range v.visits {
+		v.leave(room)
+	}
+}
+
+func (v *Visitor) leave(room string) {
+	x := v.visits[room]
+	if x == nil {
+		return
+	}
+	x.want(nil)
+	if delete(v.visits, room); v.closed && len(v.visits) == 0 {
+		v.service.waiting.remove(v)
+	}
+}
 
 // Close reports that the connection has ended. Its entries stay for the tenant's grace period, in which the client may
 // enter again on another connection.
-func (v *Visitor) Close() { v.change(func() { v.closed = true }) }
-
-func (v *Visitor) change(f func()) {
+func (v *Visitor) Close() {
+	var oldest *Visitor
 	v.mu.Lock()
-	defer v.mu.Unlock()
-	f()
-	v.service.schedule(v)
-}
-
-func (v *Visitor) copyRequests(to map[string]*Request) (closed bool) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	maps.Copy(to, v.wanted)
-	return v.closed
-}
-
-// refuse forgets a request, and tells the client why. A newer request for the room stays, and is judged in its turn.
-func (v *Visitor) refuse(r *Request, err error) {
-	v.mu.Lock()
-	newest := v.wanted[r.Room] == r
-	if newest {
-		delete(v.wanted, r.Room)
+	if !v.closed && len(v.visits) > 0 {
+		oldest = v.service.waiting.add(v)
+	}
+	v.closed = true
+	for _, x := range v.visits {
+		x.want(x.wanted)
 	}
 	v.mu.Unlock()
+	if oldest != nil {
+		oldest.LeaveAll()
+	}
+}
+
+// forget drops a request whose visit has ended, and reports whether it was the newest for its room. A newer one stays, and
+// is judged in its turn.
+func (v *Visitor) forget(x *visit, r *Request) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	newest := x.wanted == r
 	if newest {
+		v.leave(r.Room)
+	}
+	return newest
+}
+
+// refuse forgets a request, and tells the client why.
+func (v *Visitor) refuse(x *visit, r *Request, err error) {
+	if v.forget(x, r) {
 		v.calling.Lock()
 		defer v.calling.Unlock()
 		v.conn.SendRoom(&Frame{Room: r.Room, Err: err})
@@ -174,16 +231,16 @@ func (v *Visitor) refuse(r *Request, err error) {
 	}
 }
 
-func (v *Visitor) disconnected() bool { return !v.leavesAt.IsZero() }
+func (sh *share) disconnected() bool { return !sh.leavesAt.IsZero() }
 
 // absentUntil returns when the entries end unless the device returns, or the zero time if it is there.
-func (v *Visitor) absentUntil() time.Time {
-	if v.disconnected() {
-		return v.leavesAt
+func (sh *share) absentUntil() time.Time {
+	if sh.disconnected() {
+		return sh.leavesAt
 	}
-	v.calling.Lock()
-	defer v.calling.Unlock()
-	return v.conn.AbsentUntil()
+	sh.calling.Lock()
+	defer sh.calling.Unlock()
+	return sh.conn.AbsentUntil()
 }
 
 func (v *Visitor) seesNobody() bool {

@@ -45,7 +45,7 @@ var parts = []struct {
 	{"store's writer", regexp.MustCompile(`writer\.\(\*Writer\)\.Run`), false},
 	{"peer's reader", regexp.MustCompile(`link\.\(\*Acceptor\)\.readLink`), true},
 	{"peer's writer", regexp.MustCompile(`peers\.\(\*outbox\)\.run`), true},
-	{"groups and rooms", regexp.MustCompile(`group\.\(\*Service\)\.run`), false},
+	{"groups, and the states for rooms", regexp.MustCompile(`group\.\(\*Service\)\.run`), false},
 }
 
 // TestSerialShares prints the shares of docs/sizing.md for each scenario.
