@@ -1,7 +1,5 @@
-# Runs offline: both plugins are built into bin/ from tools/go.mod.
+# For tools/generate. It runs offline: both plugins are built into bin/ from tools/go.mod.
 version: v2
-inputs:
-  - directory: messages
 plugins:
   - local: bin/protoc-gen-go
     out: messages

@@ -311,8 +311,7 @@ var File_apikey_proto protoreflect.FileDescriptor
 
 const file_apikey_proto_rawDesc = "" +
 	"\n" +
-	"\fapikey.proto\x12\vrollcall.v1\x1a\n" +
-	"node.proto\"\x9f\x02\n" +
+	"\x18rollcall/v1/apikey.proto\x12\vrollcall.v1\x1a\x16rollcall/v1/node.proto\"\x9f\x02\n" +
 	"\x06APIKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\fR\x06tenant\x12\x12\n" +

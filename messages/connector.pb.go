@@ -178,8 +178,7 @@ var File_connector_proto protoreflect.FileDescriptor
 
 const file_connector_proto_rawDesc = "" +
 	"\n" +
-	"\x0fconnector.proto\x12\vrollcall.v1\x1a\x0fdirectory.proto\x1a\n" +
-	"node.proto\"?\n" +
+	"\x1brollcall/v1/connector.proto\x12\vrollcall.v1\x1a\x1brollcall/v1/directory.proto\x1a\x16rollcall/v1/node.proto\"?\n" +
 	"\x11ListConnectorRows\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\rR\x05table\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\"I\n" +

@@ -343,9 +343,7 @@ var File_feed_proto protoreflect.FileDescriptor
 
 const file_feed_proto_rawDesc = "" +
 	"\n" +
-	"\n" +
-	"feed.proto\x12\vrollcall.v1\x1a\n" +
-	"node.proto\x1a\x0epresence.proto\"\xa3\x01\n" +
+	"\x16rollcall/v1/feed.proto\x12\vrollcall.v1\x1a\x16rollcall/v1/node.proto\x1a\x1arollcall/v1/presence.proto\"\xa3\x01\n" +
 	"\bFeedRead\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\rR\x04from\x12\x0e\n" +

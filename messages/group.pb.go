@@ -164,7 +164,7 @@ var File_group_proto protoreflect.FileDescriptor
 
 const file_group_proto_rawDesc = "" +
 	"\n" +
-	"\vgroup.proto\x12\vrollcall.v1\"\xca\x01\n" +
+	"\x17rollcall/v1/group.proto\x12\vrollcall.v1\"\xca\x01\n" +
 	"\n" +
 	"WatchGroup\x12\x14\n" +
 	"\x05watch\x18\x01 \x01(\tR\x05watch\x12\x14\n" +

@@ -578,7 +578,7 @@ var File_history_proto protoreflect.FileDescriptor
 
 const file_history_proto_rawDesc = "" +
 	"\n" +
-	"\rhistory.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\xe5\x03\n" +
+	"\x19rollcall/v1/history.proto\x12\vrollcall.v1\x1a\x1arollcall/v1/presence.proto\"\xe5\x03\n" +
 	"\aSources\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\rR\achanged\x12\x1a\n" +

@@ -3899,8 +3899,7 @@ var File_node_proto protoreflect.FileDescriptor
 
 const file_node_proto_rawDesc = "" +
 	"\n" +
-	"\n" +
-	"node.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"p\n" +
+	"\x16rollcall/v1/node.proto\x12\vrollcall.v1\x1a\x1arollcall/v1/presence.proto\"p\n" +
 	"\x06Status\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12$\n" +

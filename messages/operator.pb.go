@@ -464,7 +464,7 @@ var File_operator_proto protoreflect.FileDescriptor
 
 const file_operator_proto_rawDesc = "" +
 	"\n" +
-	"\x0eoperator.proto\x12\vrollcall.v1\":\n" +
+	"\x1arollcall/v1/operator.proto\x12\vrollcall.v1\":\n" +
 	"\x06Survey\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1a\n" +
 	"\bquestion\x18\x02 \x01(\fR\bquestion\"&\n" +

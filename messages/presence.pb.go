@@ -1984,7 +1984,7 @@ var File_presence_proto protoreflect.FileDescriptor
 
 const file_presence_proto_rawDesc = "" +
 	"\n" +
-	"\x0epresence.proto\x12\vrollcall.v1\":\n" +
+	"\x1arollcall/v1/presence.proto\x12\vrollcall.v1\":\n" +
 	"\n" +
 	"WriteStamp\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x12\n" +

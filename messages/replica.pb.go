@@ -1061,8 +1061,7 @@ var File_replica_proto protoreflect.FileDescriptor
 
 const file_replica_proto_rawDesc = "" +
 	"\n" +
-	"\rreplica.proto\x12\vrollcall.v1\x1a\x0epresence.proto\x1a\n" +
-	"node.proto\"\x81\x02\n" +
+	"\x19rollcall/v1/replica.proto\x12\vrollcall.v1\x1a\x1arollcall/v1/presence.proto\x1a\x16rollcall/v1/node.proto\"\x81\x02\n" +
 	"\bUserCopy\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x120\n" +
 	"\belements\x18\x02 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +

@@ -27,11 +27,12 @@ const (
 type EnterRoom struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
-	Size          *uint32                `protobuf:"varint,2,opt,name=size,proto3,oneof" json:"size,omitempty"` // the number of members to list; unset means 50
-	Data          string                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`        // a JSON value of at most 256 bytes; may be empty
-	Typing        bool                   `protobuf:"varint,4,opt,name=typing,proto3" json:"typing,omitempty"`   // ends 5 to 6 s after the last frame that has it
-	Listen        bool                   `protobuf:"varint,5,opt,name=listen,proto3" json:"listen,omitempty"`   // watch without being a member
-	Grant         string                 `protobuf:"bytes,6,opt,name=grant,proto3" json:"grant,omitempty"`      // another token of the same user that allows the room; may be empty
+	Size          *uint32                `protobuf:"varint,2,opt,name=size,proto3,oneof" json:"size,omitempty"`                              // the number of members to list; unset means 50
+	Data          string                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`                                     // a JSON value of at most 256 bytes; may be empty
+	Typing        bool                   `protobuf:"varint,4,opt,name=typing,proto3" json:"typing,omitempty"`                                // ends 5 to 6 s after the last frame that has it
+	Listen        bool                   `protobuf:"varint,5,opt,name=listen,proto3" json:"listen,omitempty"`                                // watch without being a member
+	Grant         string                 `protobuf:"bytes,6,opt,name=grant,proto3" json:"grant,omitempty"`                                   // another token of the same user that allows the room; may be empty
+	DataAgeMs     *int64                 `protobuf:"varint,7,opt,name=data_age_ms,json=dataAgeMs,proto3,oneof" json:"data_age_ms,omitempty"` // the time since the data was set or removed; without it, other data counts as new
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -106,6 +107,13 @@ func (x *EnterRoom) GetGrant() string {
 		return x.Grant
 	}
 	return ""
+}
+
+func (x *EnterRoom) GetDataAgeMs() int64 {
+	if x != nil && x.DataAgeMs != nil {
+		return *x.DataAgeMs
+	}
+	return 0
 }
 
 type LeaveRoom struct {
@@ -238,7 +246,7 @@ type RoomEntry struct {
 	Data          string                 `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
 	Typing        bool                   `protobuf:"varint,5,opt,name=typing,proto3" json:"typing,omitempty"`
 	Entered       int64                  `protobuf:"varint,6,opt,name=entered,proto3" json:"entered,omitempty"` // the cluster's time, in Unix µs
-	Changed       int64                  `protobuf:"varint,7,opt,name=changed,proto3" json:"changed,omitempty"` // when data was set, in the same form
+	Changed       int64                  `protobuf:"varint,7,opt,name=changed,proto3" json:"changed,omitempty"` // when data was set, in the same form; 0 if there never was any
 	Absent        bool                   `protobuf:"varint,8,opt,name=absent,proto3" json:"absent,omitempty"`   // the connection is closed, lost or asleep, and the entry waits for its return
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -338,8 +346,10 @@ type RoomList struct {
 	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`      // the number to which the change applies; 0 if entries is the whole list
 	Entries       []*RoomEntry           `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
 	Removed       []uint64               `protobuf:"varint,5,rep,packed,name=removed,proto3" json:"removed,omitempty"`
-	Closed        bool                   `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"`                     // the gateway has no further interest in the room
-	WantsAll      bool                   `protobuf:"varint,7,opt,name=wants_all,json=wantsAll,proto3" json:"wants_all,omitempty"` // the gateway asks for the lists of all others
+	Closed        bool                   `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"`                                // the gateway has no further interest in the room
+	WantsAll      bool                   `protobuf:"varint,7,opt,name=wants_all,json=wantsAll,proto3" json:"wants_all,omitempty"`            // the gateway asks for the lists of all others
+	LostMs        *int64                 `protobuf:"varint,8,opt,name=lost_ms,json=lostMs,proto3,oneof" json:"lost_ms,omitempty"`            // from the actor: the time since the list's gateway was lost
+	LossAgeMs     *int64                 `protobuf:"varint,9,opt,name=loss_age_ms,json=lossAgeMs,proto3,oneof" json:"loss_age_ms,omitempty"` // the time since the sender last lost a gateway, itself included
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -423,14 +433,29 @@ func (x *RoomList) GetWantsAll() bool {
 	return false
 }
 
+func (x *RoomList) GetLostMs() int64 {
+	if x != nil && x.LostMs != nil {
+		return *x.LostMs
+	}
+	return 0
+}
+
+func (x *RoomList) GetLossAgeMs() int64 {
+	if x != nil && x.LossAgeMs != nil {
+		return *x.LossAgeMs
+	}
+	return 0
+}
+
 // RoomNews is what a room's actor sends to a gateway. One of list, resend and complete is set.
 type RoomNews struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          *User                  `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	List          *RoomList              `protobuf:"bytes,2,opt,name=list,proto3" json:"list,omitempty"`
-	Resend        bool                   `protobuf:"varint,3,opt,name=resend,proto3" json:"resend,omitempty"`     // the actor lacks the gateway's list
-	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"` // all lists have been sent, in answer to wants_all
-	Gateways      []string               `protobuf:"bytes,5,rep,name=gateways,proto3" json:"gateways,omitempty"`  // with complete: whose lists those were
+	Resend        bool                   `protobuf:"varint,3,opt,name=resend,proto3" json:"resend,omitempty"`                     // the actor lacks the gateway's list
+	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`                 // all lists have been sent, in answer to wants_all
+	Gateways      []string               `protobuf:"bytes,5,rep,name=gateways,proto3" json:"gateways,omitempty"`                  // with complete: whose lists those were
+	UnsureMs      int64                  `protobuf:"varint,6,opt,name=unsure_ms,json=unsureMs,proto3" json:"unsure_ms,omitempty"` // with complete: how long members of a lost gateway may be missing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -500,20 +525,165 @@ func (x *RoomNews) GetGateways() []string {
 	return nil
 }
 
+func (x *RoomNews) GetUnsureMs() int64 {
+	if x != nil {
+		return x.UnsureMs
+	}
+	return 0
+}
+
+// RoomCensus asks a gateway for the rooms in which it has entries. For 30 s the gateway also names each further one.
+type RoomCensus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        []byte                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"` // the id of the node that asks
+	Prefix        string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	After         string                 `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"` // the last name of the previous answer
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoomCensus) Reset() {
+	*x = RoomCensus{}
+	mi := &file_room_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoomCensus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoomCensus) ProtoMessage() {}
+
+func (x *RoomCensus) ProtoReflect() protoreflect.Message {
+	mi := &file_room_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoomCensus.ProtoReflect.Descriptor instead.
+func (*RoomCensus) Descriptor() ([]byte, []int) {
+	return file_room_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RoomCensus) GetTenant() []byte {
+	if x != nil {
+		return x.Tenant
+	}
+	return nil
+}
+
+func (x *RoomCensus) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RoomCensus) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *RoomCensus) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+type RoomNames struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        []byte                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Names         []string               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`                                    // the names are sorted, and further ones follow
+	LossAgeMs     *int64                 `protobuf:"varint,4,opt,name=loss_age_ms,json=lossAgeMs,proto3,oneof" json:"loss_age_ms,omitempty"` // as in RoomList
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoomNames) Reset() {
+	*x = RoomNames{}
+	mi := &file_room_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoomNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoomNames) ProtoMessage() {}
+
+func (x *RoomNames) ProtoReflect() protoreflect.Message {
+	mi := &file_room_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoomNames.ProtoReflect.Descriptor instead.
+func (*RoomNames) Descriptor() ([]byte, []int) {
+	return file_room_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RoomNames) GetTenant() []byte {
+	if x != nil {
+		return x.Tenant
+	}
+	return nil
+}
+
+func (x *RoomNames) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *RoomNames) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *RoomNames) GetLossAgeMs() int64 {
+	if x != nil && x.LossAgeMs != nil {
+		return *x.LossAgeMs
+	}
+	return 0
+}
+
 var File_room_proto protoreflect.FileDescriptor
 
 const file_room_proto_rawDesc = "" +
 	"\n" +
-	"\n" +
-	"room.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"\x9b\x01\n" +
+	"\x16rollcall/v1/room.proto\x12\vrollcall.v1\x1a\x1arollcall/v1/presence.proto\"\xd0\x01\n" +
 	"\tEnterRoom\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x17\n" +
 	"\x04size\x18\x02 \x01(\rH\x00R\x04size\x88\x01\x01\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\tR\x04data\x12\x16\n" +
 	"\x06typing\x18\x04 \x01(\bR\x06typing\x12\x16\n" +
 	"\x06listen\x18\x05 \x01(\bR\x06listen\x12\x14\n" +
-	"\x05grant\x18\x06 \x01(\tR\x05grantB\a\n" +
-	"\x05_size\"\x1f\n" +
+	"\x05grant\x18\x06 \x01(\tR\x05grant\x12#\n" +
+	"\vdata_age_ms\x18\a \x01(\x03H\x01R\tdataAgeMs\x88\x01\x01B\a\n" +
+	"\x05_sizeB\x0e\n" +
+	"\f_data_age_ms\"\x1f\n" +
 	"\tLeaveRoom\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\"\x91\x01\n" +
 	"\n" +
@@ -531,7 +701,7 @@ const file_room_proto_rawDesc = "" +
 	"\x06typing\x18\x05 \x01(\bR\x06typing\x12\x18\n" +
 	"\aentered\x18\x06 \x01(\x03R\aentered\x12\x18\n" +
 	"\achanged\x18\a \x01(\x03R\achanged\x12\x16\n" +
-	"\x06absent\x18\b \x01(\bR\x06absent\"\xcb\x01\n" +
+	"\x06absent\x18\b \x01(\bR\x06absent\"\xaa\x02\n" +
 	"\bRoomList\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
@@ -539,13 +709,31 @@ const file_room_proto_rawDesc = "" +
 	"\aentries\x18\x04 \x03(\v2\x16.rollcall.v1.RoomEntryR\aentries\x12\x18\n" +
 	"\aremoved\x18\x05 \x03(\x04R\aremoved\x12\x16\n" +
 	"\x06closed\x18\x06 \x01(\bR\x06closed\x12\x1b\n" +
-	"\twants_all\x18\a \x01(\bR\bwantsAll\"\xac\x01\n" +
+	"\twants_all\x18\a \x01(\bR\bwantsAll\x12\x1c\n" +
+	"\alost_ms\x18\b \x01(\x03H\x00R\x06lostMs\x88\x01\x01\x12#\n" +
+	"\vloss_age_ms\x18\t \x01(\x03H\x01R\tlossAgeMs\x88\x01\x01B\n" +
+	"\n" +
+	"\b_lost_msB\x0e\n" +
+	"\f_loss_age_ms\"\xc9\x01\n" +
 	"\bRoomNews\x12%\n" +
 	"\x04room\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04room\x12)\n" +
 	"\x04list\x18\x02 \x01(\v2\x15.rollcall.v1.RoomListR\x04list\x12\x16\n" +
 	"\x06resend\x18\x03 \x01(\bR\x06resend\x12\x1a\n" +
 	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x12\x1a\n" +
-	"\bgateways\x18\x05 \x03(\tR\bgatewaysB\x13Z\x11rollcall/messagesb\x06proto3"
+	"\bgateways\x18\x05 \x03(\tR\bgateways\x12\x1b\n" +
+	"\tunsure_ms\x18\x06 \x01(\x03R\bunsureMs\"f\n" +
+	"\n" +
+	"RoomCensus\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05after\x18\x04 \x01(\tR\x05after\"\x82\x01\n" +
+	"\tRoomNames\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\tR\x05names\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\x12#\n" +
+	"\vloss_age_ms\x18\x04 \x01(\x03H\x00R\tlossAgeMs\x88\x01\x01B\x0e\n" +
+	"\f_loss_age_msB\x13Z\x11rollcall/messagesb\x06proto3"
 
 var (
 	file_room_proto_rawDescOnce sync.Once
@@ -559,7 +747,7 @@ func file_room_proto_rawDescGZIP() []byte {
 	return file_room_proto_rawDescData
 }
 
-var file_room_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_room_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_room_proto_goTypes = []any{
 	(*EnterRoom)(nil),  // 0: rollcall.v1.EnterRoom
 	(*LeaveRoom)(nil),  // 1: rollcall.v1.LeaveRoom
@@ -567,11 +755,13 @@ var file_room_proto_goTypes = []any{
 	(*RoomEntry)(nil),  // 3: rollcall.v1.RoomEntry
 	(*RoomList)(nil),   // 4: rollcall.v1.RoomList
 	(*RoomNews)(nil),   // 5: rollcall.v1.RoomNews
-	(*User)(nil),       // 6: rollcall.v1.User
+	(*RoomCensus)(nil), // 6: rollcall.v1.RoomCensus
+	(*RoomNames)(nil),  // 7: rollcall.v1.RoomNames
+	(*User)(nil),       // 8: rollcall.v1.User
 }
 var file_room_proto_depIdxs = []int32{
 	3, // 0: rollcall.v1.RoomList.entries:type_name -> rollcall.v1.RoomEntry
-	6, // 1: rollcall.v1.RoomNews.room:type_name -> rollcall.v1.User
+	8, // 1: rollcall.v1.RoomNews.room:type_name -> rollcall.v1.User
 	4, // 2: rollcall.v1.RoomNews.list:type_name -> rollcall.v1.RoomList
 	3, // [3:3] is the sub-list for method output_type
 	3, // [3:3] is the sub-list for method input_type
@@ -587,13 +777,15 @@ func file_room_proto_init() {
 	}
 	file_presence_proto_init()
 	file_room_proto_msgTypes[0].OneofWrappers = []any{}
+	file_room_proto_msgTypes[4].OneofWrappers = []any{}
+	file_room_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_room_proto_rawDesc), len(file_room_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -245,7 +245,7 @@ var File_session_proto protoreflect.FileDescriptor
 
 const file_session_proto_rawDesc = "" +
 	"\n" +
-	"\rsession.proto\x12\vrollcall.v1\x1a\x0epresence.proto\"L\n" +
+	"\x19rollcall/v1/session.proto\x12\vrollcall.v1\x1a\x1arollcall/v1/presence.proto\"L\n" +
 	"\x0eSessionInquiry\x12:\n" +
 	"\tquestions\x18\x01 \x03(\v2\x1c.rollcall.v1.SessionQuestionR\tquestions\"r\n" +
 	"\x0fSessionQuestion\x12%\n" +

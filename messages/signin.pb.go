@@ -445,8 +445,7 @@ var File_signin_proto protoreflect.FileDescriptor
 
 const file_signin_proto_rawDesc = "" +
 	"\n" +
-	"\fsignin.proto\x12\vrollcall.v1\x1a\n" +
-	"node.proto\"3\n" +
+	"\x18rollcall/v1/signin.proto\x12\vrollcall.v1\x1a\x16rollcall/v1/node.proto\"3\n" +
 	"\tCookieKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\"\x10\n" +

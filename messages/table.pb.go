@@ -481,7 +481,7 @@ var File_table_proto protoreflect.FileDescriptor
 
 const file_table_proto_rawDesc = "" +
 	"\n" +
-	"\vtable.proto\x12\vrollcall.v1\x1a\x0fdirectory.proto\" \n" +
+	"\x17rollcall/v1/table.proto\x12\vrollcall.v1\x1a\x1brollcall/v1/directory.proto\" \n" +
 	"\fListSections\x12\x10\n" +
 	"\x03sum\x18\x01 \x01(\x06R\x03sum\"H\n" +
 	"\bSections\x12\x14\n" +

@@ -1051,6 +1051,7 @@ type Welcome struct {
 	UnstoredList    bool                   `protobuf:"varint,11,opt,name=unstored_list,json=unstoredList,proto3" json:"unstored_list,omitempty"`              // the session's watch list began empty, and is not stored
 	PingAfterMs     int64                  `protobuf:"varint,12,opt,name=ping_after_ms,json=pingAfterMs,proto3" json:"ping_after_ms,omitempty"`               // the silence after which a client should ping
 	IdlePingAfterMs int64                  `protobuf:"varint,13,opt,name=idle_ping_after_ms,json=idlePingAfterMs,proto3" json:"idle_ping_after_ms,omitempty"` // the same for a client that nobody is looking at
+	MaxRooms        uint32                 `protobuf:"varint,14,opt,name=max_rooms,json=maxRooms,proto3" json:"max_rooms,omitempty"`                          // the rooms of one connection; so many enterRoom frames are exempt from the rate limit
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1172,6 +1173,13 @@ func (x *Welcome) GetPingAfterMs() int64 {
 func (x *Welcome) GetIdlePingAfterMs() int64 {
 	if x != nil {
 		return x.IdlePingAfterMs
+	}
+	return 0
+}
+
+func (x *Welcome) GetMaxRooms() uint32 {
+	if x != nil {
+		return x.MaxRooms
 	}
 	return 0
 }
@@ -1840,9 +1848,10 @@ type RoomView struct {
 	Complete      bool                   `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"`              // the frame depends on no earlier frame
 	GraceMs       int64                  `protobuf:"varint,4,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"` // with complete: how long a member may take to reconnect
 	Total         uint32                 `protobuf:"varint,5,opt,name=total,proto3" json:"total,omitempty"`
-	Members       []*RoomMember          `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"` // those who are new in the window or have changed
-	Left          []string               `protobuf:"bytes,7,rep,name=left,proto3" json:"left,omitempty"`       // the users who are no longer in the window
-	Typing        []*RoomMember          `protobuf:"bytes,8,rep,name=typing,proto3" json:"typing,omitempty"`   // all who are typing, at most ten
+	Members       []*RoomMember          `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`  // those who are new in the window or have changed
+	Left          []string               `protobuf:"bytes,7,rep,name=left,proto3" json:"left,omitempty"`        // the users who are no longer in the window
+	Typing        []*RoomMember          `protobuf:"bytes,8,rep,name=typing,proto3" json:"typing,omitempty"`    // all who are typing, at most ten
+	Partial       bool                   `protobuf:"varint,9,opt,name=partial,proto3" json:"partial,omitempty"` // members may be missing, because their node was just lost
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1931,6 +1940,13 @@ func (x *RoomView) GetTyping() []*RoomMember {
 		return x.Typing
 	}
 	return nil
+}
+
+func (x *RoomView) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 type Pong struct {
@@ -2042,9 +2058,7 @@ var File_wire_proto protoreflect.FileDescriptor
 
 const file_wire_proto_rawDesc = "" +
 	"\n" +
-	"\n" +
-	"wire.proto\x12\vrollcall.v1\x1a\vgroup.proto\x1a\x0epresence.proto\x1a\n" +
-	"room.proto\"\xa5\x05\n" +
+	"\x16rollcall/v1/wire.proto\x12\vrollcall.v1\x1a\x17rollcall/v1/group.proto\x1a\x1arollcall/v1/presence.proto\x1a\x16rollcall/v1/room.proto\"\xa5\x05\n" +
 	"\vClientFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12*\n" +
 	"\x05hello\x18\x02 \x01(\v2\x12.rollcall.v1.HelloH\x00R\x05hello\x126\n" +
@@ -2122,7 +2136,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05group\x18\x82\x01 \x01(\v2\x16.rollcall.v1.GroupViewH\x00R\x05group\x12+\n" +
 	"\x04room\x18\t \x01(\v2\x15.rollcall.v1.RoomViewH\x00R\x04room\x12\x12\n" +
 	"\x04time\x18\b \x01(\x04R\x04timeB\a\n" +
-	"\x05frame\"\x85\x03\n" +
+	"\x05frame\"\xa2\x03\n" +
 	"\aWelcome\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x10\n" +
@@ -2138,7 +2152,8 @@ const file_wire_proto_rawDesc = "" +
 	" \x01(\bR\blazyAcks\x12#\n" +
 	"\runstored_list\x18\v \x01(\bR\funstoredList\x12\"\n" +
 	"\rping_after_ms\x18\f \x01(\x03R\vpingAfterMs\x12+\n" +
-	"\x12idle_ping_after_ms\x18\r \x01(\x03R\x0fidlePingAfterMs\"\xf6\x01\n" +
+	"\x12idle_ping_after_ms\x18\r \x01(\x03R\x0fidlePingAfterMs\x12\x1b\n" +
+	"\tmax_rooms\x18\x0e \x01(\rR\bmaxRooms\"\xf6\x01\n" +
 	"\x04Done\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x18\n" +
 	"\arefused\x18\x02 \x03(\tR\arefused\x12\x1a\n" +
@@ -2215,7 +2230,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05phone\x18\t \x01(\tR\x05phone\x12\x1b\n" +
 	"\ttime_zone\x18\n" +
 	" \x01(\tR\btimeZone\x12\x14\n" +
-	"\x05photo\x18\v \x01(\tR\x05photo\"\x8f\x02\n" +
+	"\x05photo\x18\v \x01(\tR\x05photo\"\xa9\x02\n" +
 	"\bRoomView\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12*\n" +
 	"\x05error\x18\x02 \x01(\v2\x14.rollcall.v1.FailureR\x05error\x12\x1a\n" +
@@ -2224,7 +2239,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05total\x18\x05 \x01(\rR\x05total\x121\n" +
 	"\amembers\x18\x06 \x03(\v2\x17.rollcall.v1.RoomMemberR\amembers\x12\x12\n" +
 	"\x04left\x18\a \x03(\tR\x04left\x12/\n" +
-	"\x06typing\x18\b \x03(\v2\x17.rollcall.v1.RoomMemberR\x06typing\"\x06\n" +
+	"\x06typing\x18\b \x03(\v2\x17.rollcall.v1.RoomMemberR\x06typing\x12\x18\n" +
+	"\apartial\x18\t \x01(\bR\apartial\"\x06\n" +
 	"\x04Pong\"d\n" +
 	"\x06Notice\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x19\n" +

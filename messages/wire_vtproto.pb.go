@@ -1166,6 +1166,11 @@ func (m *Welcome) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.MaxRooms != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.MaxRooms))
+		i--
+		dAtA[i] = 0x70
+	}
 	if m.IdlePingAfterMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.IdlePingAfterMs))
 		i--
@@ -1925,6 +1930,16 @@ func (m *RoomView) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Partial {
+		i--
+		if m.Partial {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
+	}
 	if len(m.Typing) > 0 {
 		for iNdEx := len(m.Typing) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Typing[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -2659,6 +2674,9 @@ func (m *Welcome) SizeVT() (n int) {
 	if m.IdlePingAfterMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.IdlePingAfterMs))
 	}
+	if m.MaxRooms != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.MaxRooms))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2982,6 +3000,9 @@ func (m *RoomView) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.Partial {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -5661,6 +5682,25 @@ func (m *Welcome) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field MaxRooms", wireType)
+			}
+			m.MaxRooms = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.MaxRooms |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7962,6 +8002,26 @@ func (m *RoomView) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Partial", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Partial = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
