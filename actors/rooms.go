@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"rollcall/actors/internal/room"
+	"rollcall/persistence"
 	"rollcall/presence"
 )
 
@@ -11,10 +12,18 @@ import (
 
 // The types that front ends exchange with rooms.
 type (
-	RoomVisitor = room.Visitor // the rooms of one connection
-	RoomRequest = room.Request // enters a room, or changes an entry
-	RoomFrame   = room.Frame   // an update of a client's view
-	RoomMember  = room.Member  // a person in a room
+	RoomVisitor  = room.Visitor  // the rooms of one connection
+	RoomRequest  = room.Request  // enters a room, or changes an entry
+	RoomFrame    = room.Frame    // an update of a client's view
+	RoomMember   = room.Member   // a person in a room
+	RoomProgress = room.Progress // what a follower of rooms is told
+)
+
+const (
+	// MaxRooms is the number of rooms that one connection can be in.
+	MaxRooms = room.MaxRooms
+	// RoomTokenGrace is how long an entry outlasts its token.
+	RoomTokenGrace = room.TokenGrace
 )
 
 // NewRoomVisitor returns the handle with which a connection enters the rooms of its user's tenant. name is that in the
@@ -26,4 +35,19 @@ func (s *System) NewRoomVisitor(u presence.UserID, name string, c room.Conn) *Ro
 // ReadRoom returns the members of a room as an application may see them.
 func (s *System) ReadRoom(ctx context.Context, t presence.TenantID, name string) (room.Reading, error) {
 	return s.groups.Rooms().Read(ctx, t, name)
+}
+
+// FollowRooms tells an application who enters and leaves the rooms of its tenant whose names have the prefix. The first call
+// of each has all who are there. It returns when ctx is done, or with the first error.
+func (s *System) FollowRooms(ctx context.Context, application presence.UserID, prefix string, each func(RoomProgress) error) error {
+	return s.groups.Rooms().Follow(ctx, application, prefix, each)
+}
+
+// hasUsers reports whether a store, which may be nil, holds users. Their clients may be reconnecting when the node starts.
+func hasUsers(disk *persistence.Store) bool {
+	if disk == nil {
+		return false
+	}
+	shards, err := disk.Shards()
+	return err != nil || len(shards) > 0
 }

@@ -95,6 +95,7 @@ type System struct {
 	owner         *user.Owner
 	gateway       *endpoint.Gateway
 	groups        *group.Service
+	rooms         *room.History
 	interest      *interest.Sync
 	sessions      *interest.Sync
 	users         user.Client
@@ -121,6 +122,7 @@ func New(c Config) (*System, error) {
 	e.Panics = panics.New(c.Log, e.Metrics.Panics.Inc, c.Fatal)
 	s := &System{env: e, writes: &write.Stamper{Env: e}, gained: make(chan struct{}, 1)}
 	s.admission = admission.New(e, func() { s.owner.NoteLoginsQueued() })
+	s.rooms = room.NewHistory(e, hasUsers(c.Revocations))
 	s.node = s.newNode(c)
 	e.Node = s.node
 	if err := s.openData(c); err != nil {
@@ -155,7 +157,7 @@ func (s *System) newNode(c Config) *cluster.Node {
 		Spawn: map[cluster.Kind]cluster.Spawn{
 			cluster.UserKind:   func(a cluster.Address, m *cluster.Mailbox) actor.Actor { return s.owner.Spawn(a, m) },
 			cluster.TenantKind: tenant.Spawn(s.env, s.writes),
-			cluster.RoomKind:   room.Spawn(s.env),
+			cluster.RoomKind:   room.Spawn(s.env, s.rooms),
 		},
 		Hooks: cluster.Hooks{
 			Notify:  func(n *messages.Notify) { s.gateway.Deliverer.OnNotify(n) },
@@ -175,7 +177,9 @@ func (s *System) startActors(c Config) {
 		Env: e, Writes: s.writes, Admission: s.admission, Limits: c.Limits, LazyLimits: c.Limits.Lazy(), Standalone: !c.Joining && c.ClockCovers == nil,
 		CompareSessions: func() { s.sessions.CompareSoon() }, ClockCovers: c.ClockCovers, MemberAway: c.MemberAway,
 	})
-	s.groups = group.Start(group.Config{Env: e, Observer: &s.gateway.Observer, Limits: func() group.Limits { return group.LimitsFor(machine.Memory()) }})
+	s.groups = group.Start(group.Config{
+		Env: e, Observer: &s.gateway.Observer, History: s.rooms, Limits: func() group.Limits { return group.LimitsFor(machine.Memory()) },
+	})
 	s.owner = user.NewOwner(user.Config{
 		Env: e, Writes: s.writes, Store: c.Store, Local: &s.gateway.Deliverer, HostSubscription: s.subscriptions.Host,
 		KeepsHistory: s.data.History.Enabled(), Strict: func() bool { return c.Replicator != nil && c.Replicator.Min() > 1 },

@@ -67,6 +67,10 @@ const AbsenceProtocol = 9
 // RoomProtocol is the first version of the protocol between nodes that has rooms.
 const RoomProtocol = 9
 
+// RoomCensusProtocol is the first version of the protocol between nodes that lists rooms, and tells whether a room may lack
+// members.
+const RoomCensusProtocol = 11
+
 // Env is one node's set of shared services. Its fields do not change once the node has started.
 type Env struct {
 	Node     *cluster.Node

@@ -12,7 +12,8 @@ type Metrics struct {
 	Connected, Endpoints                                   prometheus.Gauge
 	Queued, InFlight                                       prometheus.Gauge
 	LoginsWaiting, RegistrationsWaiting                    prometheus.Gauge
-	Rooms, RoomEntries                                     prometheus.Gauge
+	RoomRefusals                                           prometheus.Counter
+	Rooms, RoomEntries, RoomBytes                          prometheus.Gauge
 }
 
 var latency = []float64{.0005, .001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 15, 60}
@@ -64,5 +65,7 @@ func NewMetrics(r prometheus.Registerer) Metrics {
 		RegistrationsWaiting: gauge("reregistrations_waiting", "Endpoints that wait to repeat registrations that an owner has lost."),
 		Rooms:                gauge("rooms", "Rooms in which this node has clients."),
 		RoomEntries:          gauge("room_entries", "Connections in those rooms, at all nodes."),
+		RoomBytes:            gauge("room_bytes", "Memory that those rooms and connections are charged."),
+		RoomRefusals:         counter("room_refusals_total", "Stays in rooms that were refused or ended because the memory for rooms was full."),
 	}
 }

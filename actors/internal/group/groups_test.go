@@ -12,6 +12,7 @@ import (
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/group"
+	"rollcall/actors/internal/room"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/condition"
@@ -246,7 +247,7 @@ func TestGroupFramesArePacedAndBounded(t *testing.T) {
 func TestGroupLimitsOfAGateway(t *testing.T) {
 	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
 		GroupsOf(w.System).Close()
-		*testkit.Field[*group.Service](w.System, "groups") = group.Start(group.Config{Env: EnvOf(w.System), Observer: &GatewayOf(w.System).Observer, Limits: func() group.Limits { return group.Limits{People: 6, Memberships: 9, Rows: 100, Rooms: 1} }})
+		*testkit.Field[*group.Service](w.System, "groups") = group.Start(group.Config{Env: EnvOf(w.System), History: room.NewHistory(EnvOf(w.System), false), Observer: &GatewayOf(w.System).Observer, Limits: func() group.Limits { return group.Limits{People: 6, Memberships: 9, Rows: 100, Rooms: 1} }})
 		users := crowdOf(8)
 		s := newStaff(t, users, w)
 		first, second, same := s.team("first", users[:4]...), s.team("second", users[4:]...), s.team("same", users[:4]...)

@@ -42,17 +42,18 @@ type Limits struct {
 	People      int   // the maximum number of distinct members of the watched groups
 	Memberships int   // the maximum sum of the sizes of the watched groups
 	Rows        int64 // the maximum number of members in the windows of all watches; see Request.cost
-	Rooms       int   // the maximum number of rooms and their entries together
+	Rooms       int   // the maximum memory of rooms, in bytes
 }
 
-// LimitsFor returns the limits for a process with so many bytes of memory. Each limit stands for about a tenth of it.
+// LimitsFor returns the limits for a process with so many bytes of memory. Rooms get a third of it, and the other limits
+// stand for about a tenth each.
 // The largest directory allowed always fits, and so do the windows of some thousand pages.
 func LimitsFor(memory int64) Limits {
 	return Limits{
 		People:      max(2*directory.MaxPeople, int(memory/4096)),
 		Memberships: max(3_000_000, int(memory/256)),
 		Rows:        max(1_000_000, memory/320),
-		Rooms:       max(100_000, int(memory/(12<<10))),
+		Rooms:       int(max(128<<20, memory/3)),
 	}
 }
 
@@ -60,6 +61,7 @@ func LimitsFor(memory int64) Limits {
 type Config struct {
 	Env      *env.Env
 	Observer *endpoint.Observer
+	History  *room.History
 	Limits   func() Limits // returns the current limits
 }
 
@@ -114,7 +116,7 @@ func Start(c Config) *Service {
 		env: c.Env, observer: c.Observer, limits: c.Limits, wake: make(chan struct{}, 1), stop: stop,
 		tenants: map[presence.TenantID]*tenant{},
 	}
-	s.rooms = room.NewService(c.Env, roomPeople{s}, func() int { return c.Limits().Rooms })
+	s.rooms = room.NewService(c.Env, c.History, roomPeople{s}, func() int { return c.Limits().Rooms })
 	s.running.Go(func() {
 		defer s.env.Panics.All("the watches of groups")
 		s.run(ctx)

@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"maps"
+	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -21,18 +23,33 @@ func Address(tenant presence.TenantID, name string) cluster.Address {
 	return cluster.Address{Kind: cluster.RoomKind, ID: presence.UserID{Tenant: tenant, MRI: "room:" + hex.EncodeToString(sum[:16])}}
 }
 
+const (
+	// pollEvery is the least time between two questions to a gateway that has not said whether it has a list.
+	pollEvery = 500 * time.Millisecond
+	// pollPatience is how long an answer waits for such a gateway. Then it says that it may lack members.
+	pollPatience = 2500 * time.Millisecond
+)
+
 // relay is the actor of a room.
 type relay struct {
 	env     *env.Env
+	history *History
 	mailbox *cluster.Mailbox
+	address cluster.Address
 	id      *messages.User
-	lists   map[string]*list // by the gateway's name
+	lists   map[string]*list     // by the gateway's name
+	closed  map[string]time.Time // when a gateway last said that it has no list
+	lossAt  time.Time            // the last loss of a gateway of which others have told
+
+	asking       []string  // the gateways that wait for the end of the lists
+	waitingSince time.Time // zero unless a gateway was unheard at the last look
+	polledAt     time.Time
 }
 
 // Spawn returns the function that creates the actors of rooms.
-func Spawn(e *env.Env) cluster.Spawn {
+func Spawn(e *env.Env, h *History) cluster.Spawn {
 	return func(a cluster.Address, m *cluster.Mailbox) actor.Actor {
-		return &relay{env: e, mailbox: m, id: messages.FromUser(a.ID), lists: map[string]*list{}}
+		return &relay{env: e, history: h, mailbox: m, address: a, id: messages.FromUser(a.ID), lists: map[string]*list{}}
 	}
 }
 
@@ -40,8 +57,12 @@ func Spawn(e *env.Env) cluster.Spawn {
 func (r *relay) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *messages.RoomList:
-		r.forgetSilent()
-		r.onList(m)
+		now := r.env.Now()
+		r.forgetSilent(now)
+		r.onList(m, now)
+		if len(r.asking) > 0 {
+			r.answer(now)
+		}
 		if len(r.lists) == 0 {
 			r.mailbox.CloseIfEmpty()
 		}
@@ -53,16 +74,24 @@ func (r *relay) Receive(ctx actor.Context) {
 	}
 }
 
-// forgetSilent drops the lists of gateways that are gone. The other gateways decide how long they keep their copies.
-func (r *relay) forgetSilent() {
-	now := r.env.Now()
-	maps.DeleteFunc(r.lists, func(gateway string, l *list) bool {
-		return !r.env.IsMember(gateway) || now.Sub(l.heardAt) > listLease
-	})
+func (r *relay) grace() time.Duration { return r.env.Policies.Of(r.address.ID.Tenant).Grace }
+
+// forgetSilent drops the lists whose lease has ended. That of a lost gateway stays for the grace period, so that a gateway
+// which opens the room meanwhile shows the same members as the others.
+func (r *relay) forgetSilent(now time.Time) {
+	for gateway, l := range r.lists {
+		if !l.lost() && !r.env.IsMember(gateway) {
+			l.lostAt = later(r.history.lostAt(gateway, now), l.heardAt)
+		}
+		if l.lost() && due(l.lostAt.Add(r.grace()), now) || !l.lost() && now.Sub(l.heardAt) > listLease {
+			delete(r.lists, gateway)
+		}
+	}
 }
 
-func (r *relay) onList(m *messages.RoomList) {
+func (r *relay) onList(m *messages.RoomList, now time.Time) {
 	l := r.lists[m.Gateway]
+	r.lossAt = later(r.lossAt, timeOf(m.LossAgeMs, now))
 	switch {
 	case !r.env.IsMember(m.Gateway), l.outdated(m):
 		return
@@ -70,34 +99,125 @@ func (r *relay) onList(m *messages.RoomList) {
 		r.tell(m.Gateway, &messages.RoomNews{Resend: true})
 		return
 	case m.Closed:
-		delete(r.lists, m.Gateway)
+		r.onClosed(m.Gateway, now)
 	default:
 		if l == nil {
 			l = &list{}
 			r.lists[m.Gateway] = l
 		}
-		l.apply(m, r.env.Now(), func(_, _ *messages.RoomEntry) {})
+		l.apply(m, now, func(before, after *messages.RoomEntry) {
+			if after == nil {
+				r.dropEarlier(before)
+			}
+		})
 	}
-	var others []string
 	for gateway, other := range r.lists {
-		if gateway == m.Gateway {
-			continue
-		}
-		r.tell(gateway, &messages.RoomNews{List: m})
-		if m.WantsAll {
-			others = append(others, gateway)
-			r.tell(m.Gateway, &messages.RoomNews{List: other.whole(gateway)})
+		if gateway != m.Gateway && !other.lost() {
+			r.tell(gateway, &messages.RoomNews{List: m})
 		}
 	}
 	if m.WantsAll {
-		r.tell(m.Gateway, &messages.RoomNews{Complete: true, Gateways: others})
+		r.sendLists(m.Gateway, now)
+	}
+}
+
+func (r *relay) onClosed(gateway string, now time.Time) {
+	if r.closed == nil {
+		r.closed = map[string]time.Time{}
+	}
+	maps.DeleteFunc(r.closed, func(_ string, at time.Time) bool { return now.Sub(at) > listLease })
+	r.closed[gateway] = now
+	delete(r.lists, gateway)
+}
+
+// dropEarlier removes from the lost lists the entries that wait for a user who has returned, and has left again.
+func (r *relay) dropEarlier(left *messages.RoomEntry) {
+	for _, l := range r.lists {
+		if l.lost() {
+			maps.DeleteFunc(l.entries, func(_ uint64, e *messages.RoomEntry) bool { return e.Mri == left.Mri && e.Entered < left.Entered })
+		}
+	}
+}
+
+// sendLists sends a gateway the lists of all others.
+func (r *relay) sendLists(to string, now time.Time) {
+	for gateway, l := range r.lists {
+		if gateway == to || l.lost() && r.env.HasMemberBefore(env.RoomCensusProtocol) {
+			continue
+		}
+		m := l.whole(gateway)
+		if l.lost() {
+			m.LostMs = new(now.Sub(l.lostAt).Milliseconds())
+		}
+		r.tell(to, &messages.RoomNews{List: m})
+	}
+	if !slices.Contains(r.asking, to) {
+		r.asking = append(r.asking, to)
+	}
+}
+
+// answer tells the asking gateways that they have all lists, once every gateway that may have one was heard.
+func (r *relay) answer(now time.Time) {
+	ownedSince := r.history.ownedSince(r.address.Shard(), now)
+	var unsureUntil time.Time
+	if unheard := r.unheard(ownedSince, now); len(unheard) == 0 {
+		r.waitingSince = time.Time{}
+	} else if r.poll(unheard, now); now.Sub(r.waitingSince) < pollPatience {
+		return
+	} else {
+		unsureUntil = now.Add(r.grace())
+	}
+	// The list of a lost gateway is here only if this node has had the room for a lease before the loss.
+	if lossAt := later(r.lossAt, r.history.lastLoss(now)); lossAt.Sub(ownedSince) < listLease {
+		unsureUntil = later(unsureUntil, lossAt.Add(r.grace()))
+	}
+	for _, to := range r.asking {
+		m := &messages.RoomNews{Complete: true, UnsureMs: max(unsureUntil.Sub(now).Milliseconds(), 0)}
+		for gateway, l := range r.lists {
+			if gateway != to && !l.lost() {
+				m.Gateways = append(m.Gateways, gateway)
+			}
+		}
+		r.tell(to, m)
+	}
+	r.asking = nil
+}
+
+// unheard returns the gateways that may have a list which has not arrived: those that have sent nothing since the room came
+// to this node, or since they joined. A lease later, any list has arrived by itself.
+func (r *relay) unheard(ownedSince, now time.Time) (gateways []string) {
+	paused := r.env.Stalls.EndedAfter(now.Add(-listLease))
+	r.history.joinedAt(now, func(gateway string, at time.Time) {
+		l := r.lists[gateway]
+		switch since := later(at, ownedSince); {
+		case now.Sub(since) > listLease && !paused, l != nil && !l.lost():
+		case r.closed[gateway].Before(at):
+			gateways = append(gateways, gateway)
+		}
+	})
+	return gateways
+}
+
+// poll asks gateways for their lists. One that has the room answers Resend, and one that lacks it answers any list.
+func (r *relay) poll(gateways []string, now time.Time) {
+	if r.waitingSince.IsZero() {
+		r.waitingSince = now
+	} else if now.Sub(r.polledAt) < pollEvery {
+		return
+	}
+	r.polledAt = now
+	for _, gateway := range gateways {
+		r.tell(gateway, &messages.RoomNews{Resend: true})
+		r.tell(gateway, &messages.RoomNews{List: &messages.RoomList{Gateway: gateway}})
 	}
 }
 
 // release makes the gateways send their lists to the room's new owner. The actor has ended by then.
 func (r *relay) release() {
-	for gateway := range r.lists {
-		r.tell(gateway, &messages.RoomNews{Resend: true})
+	for gateway, l := range r.lists {
+		if !l.lost() {
+			r.tell(gateway, &messages.RoomNews{Resend: true})
+		}
 	}
 }
 

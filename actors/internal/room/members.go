@@ -3,6 +3,7 @@ package room
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"rollcall/messages"
 	"rollcall/presence"
@@ -10,8 +11,9 @@ import (
 
 // person is a user who is a member of some of a worker's rooms.
 type person struct {
-	id    presence.UserID
-	known bool // the status has arrived
+	id     presence.UserID
+	heldAt time.Time
+	known  bool // the status has arrived
 	status
 	places []*member
 }
@@ -36,9 +38,15 @@ func (w *worker) onState(u presence.UserID, is status) {
 	if p == nil || p.known && is.availability == p.availability && is.activity == p.activity && slices.Equal(is.blocked, p.blocked) {
 		return
 	}
+	wasVisible, blocked := p.visible(), p.blocked
 	p.known, p.status = true, is
 	for _, m := range p.places {
-		m.room.invalidate()
+		m.room.changeBlocks(p, blocked, p.blocked)
+		if wasVisible || p.visible() {
+			m.room.invalidate()
+		} else if len(m.room.readers) > 0 {
+			m.room.unsettle()
+		}
 	}
 }
 
@@ -53,12 +61,11 @@ func (r *room) full(mri string) bool {
 }
 
 // exchange replaces an entry among the members. Either entry may be nil.
-func (r *room) exchange(before *messages.RoomEntry, after placed) {
-	r.invalidate()
+func (r *room) exchange(before *messages.RoomEntry, after placed, now time.Time) {
 	if after.RoomEntry != nil {
-		m := r.join(after.Mri)
+		m := r.join(after.Mri, now)
 		m.entries = append(m.entries, after)
-		r.worker.countEntries(1)
+		r.count(m, after.RoomEntry, 1)
 	}
 	if before != nil {
 		r.remove(before, after.copy)
@@ -67,21 +74,31 @@ func (r *room) exchange(before *messages.RoomEntry, after placed) {
 	}
 }
 
+// count notes that a member has gained (n is 1) or lost (-1) an entry. One who hides causes no look at the viewers.
+func (r *room) count(m *member, e *messages.RoomEntry, n int) {
+	r.worker.entries += n
+	r.worker.charge(r.tenant, n*entryCost(e))
+	if m.person.visible() {
+		r.invalidate()
+	}
+}
+
 // join returns the member with an MRI, which it adds if necessary.
-func (r *room) join(mri string) *member {
+func (r *room) join(mri string, now time.Time) *member {
 	at, found := r.find(mri)
 	if found {
 		return r.members[at]
 	}
-	w, id := r.worker, presence.UserID{Tenant: r.address.ID.Tenant, MRI: mri}
+	w, id := r.worker, presence.UserID{Tenant: r.tenant.id, MRI: mri}
 	p := w.people[id]
 	if p == nil {
-		p = &person{id: id}
+		p = &person{id: id, heldAt: now}
 		w.people[id] = p
 		w.states.setHeld(id, w, true)
 	}
 	m := &member{room: r, person: p}
 	p.places, r.members = append(p.places, m), slices.Insert(r.members, at, m)
+	r.changeBlocks(p, nil, p.blocked)
 	return m
 }
 
@@ -90,12 +107,13 @@ func (r *room) remove(e *messages.RoomEntry, from *list) {
 	at, _ := r.find(e.Mri)
 	w, m := r.worker, r.members[at]
 	i := slices.IndexFunc(m.entries, func(x placed) bool { return x.RoomEntry == e && x.copy == from })
-	w.countEntries(-1)
+	r.count(m, e, -1)
 	if m.entries = slices.Delete(m.entries, i, i+1); len(m.entries) > 0 {
 		return
 	}
 	r.members = slices.Delete(r.members, at, at+1)
 	p := m.person
+	r.changeBlocks(p, p.blocked, nil)
 	if p.places = slices.DeleteFunc(p.places, func(other *member) bool { return other == m }); len(p.places) == 0 {
 		delete(w.people, p.id)
 		w.states.setHeld(p.id, w, false)
@@ -118,11 +136,11 @@ func (r *room) dropSuperseded(mri string) {
 	for _, e := range slices.Clone(r.members[at].entries) {
 		switch {
 		case !r.superseded(e.RoomEntry):
-		case e.visit != nil && !e.visit.visitor.absentUntil().IsZero():
+		case e.visit != nil && !e.visit.absentUntil().IsZero():
 			e.visit.withdraw()
 		case e.copy != nil && e.copy.lost():
 			delete(e.copy.entries, e.Id)
-			r.exchange(e.RoomEntry, placed{copy: e.copy})
+			r.remove(e.RoomEntry, e.copy)
 		}
 	}
 }

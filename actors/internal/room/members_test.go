@@ -11,8 +11,6 @@ import (
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/room"
-	"rollcall/internal/base/condition"
-	"rollcall/internal/base/condition/conditiontest"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -345,15 +343,42 @@ func TestOnePersonLeavesFewEntriesBehind(t *testing.T) {
 	})
 }
 
-func TestFullNodeIsReported(t *testing.T) {
-	withAda(t, func(t *testing.T, nodes []*PeerNode, _ *guest) {
-		rooms := *testkit.Field[*room.Service](GroupsOf(nodes[0].System), "rooms")
-		*testkit.Field[func() int](rooms, "capacity") = func() int { return 2 }
-		bob := connect(t, nodes[0], "bob").enter("another")
+func TestDataKeepsItsTimeAcrossAReconnect(t *testing.T) {
+	withAda(t, func(t *testing.T, nodes []*PeerNode, ada *guest) {
+		enter := func(at *PeerNode, data string, age *time.Duration) *guest {
+			g := connect(t, at, "bob").change(func(r *actors.RoomRequest) { r.Room, r.Data, r.DataAge = "doc", data, age })
+			Wait(time.Second)
+			return g
+		}
+		laptop := enter(nodes[1], "1", nil)
+		enter(nodes[2], "9", nil)
+		laptop.drop()
+		enter(nodes[0], "1", new(2*time.Second))
+		ada.sees("ada bob=9")
+		enter(nodes[1], "", nil)
+		ada.sees("ada bob=9")
+		enter(nodes[1], "", new(time.Second))
+		ada.sees("ada bob")
+	})
+}
+
+func TestAnEntryOutlastsItsTokenForAMoment(t *testing.T) {
+	withAda(t, func(t *testing.T, nodes []*PeerNode, ada *guest) {
+		bob, ended := connect(t, nodes[1], "bob").enter("doc"), errors.New("the token has ended")
 		Wait(time.Second)
-		bob.wasRefused(messages.ErrOverloaded)
-		conditiontest.Want(t, nodes[0].Conditions(), "rooms", condition.Failing, "more memory")
-		*testkit.Field[func() int](rooms, "capacity") = func() int { return 100 }
-		conditiontest.Want(t, nodes[0].Conditions(), "rooms", condition.OK, "")
+		ada.taken()
+		bob.refusal.Store(&ended)
+		Wait(2 * time.Second)
+		ada.set("1")
+		Wait(settle)
+		bob.wasRefused(ended)
+		bob.refusal.Store(new(error))
+		bob.enter("doc")
+		Wait(10 * time.Second)
+		bob.sees("ada=1 bob")
+		ada.sawLeave()
+		bob.refusal.Store(&ended)
+		Wait(time.Second + room.TokenGrace + settle)
+		ada.sawLeave("bob")
 	})
 }

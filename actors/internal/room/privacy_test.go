@@ -1,9 +1,13 @@
 package room_test
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
+	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/internal/testkit"
 	"rollcall/presence"
@@ -70,20 +74,66 @@ func TestHidingTakesEffectInARoom(t *testing.T) {
 	})
 }
 
-func TestOnlyAVisibleMemberProvesThatNobodyIsMissing(t *testing.T) {
+func TestMissingMembersAreKeptOnlyAfterAChangeOfNodes(t *testing.T) {
 	inCluster(t, func(t *testing.T, _ *Network, nodes []*PeerNode) {
-		appearOffline(nodes[1], "bob")
-		connect(t, nodes[0], "ada").enter("doc")
-		connect(t, nodes[1], "bob").enter("doc")
-		Wait(10 * time.Second)
-		connect(t, nodes[2], "cy").enter("doc")
-		Wait(6 * time.Second)
-		for i, want := range []time.Duration{time.Millisecond, 15 * time.Second, 15 * time.Second} {
-			dee := connect(t, nodes[i], "dee").enter("doc")
-			Wait(settle)
+		for _, want := range []time.Duration{15 * time.Second, time.Millisecond} {
+			dee := connect(t, nodes[0], "dee").enter("doc")
+			Wait(16 * time.Second)
 			if got := dee.taken()[0].Grace; got != want {
-				t.Errorf("at %s missing members are kept for %v, want %v", nodes[i].ID, got, want)
+				t.Errorf("missing members are kept for %v, want %v", got, want)
 			}
 		}
 	})
+}
+
+// timedGuest notes when its frames come.
+type timedGuest struct {
+	*guest
+	began time.Time
+	times *[]time.Duration
+}
+
+func (g timedGuest) SendRoom(*actors.RoomFrame) { *g.times = append(*g.times, time.Since(g.began)) }
+
+// Ada gets her frames at the same times, whether or not 30 people who hide from her are busy in the room.
+func TestTheTimesOfFramesTellNothingOfHiddenMembers(t *testing.T) {
+	for name, hide := range map[string]func(at *PeerNode, name string){
+		"appearing offline": appearOffline,
+		"blocks":            func(at *PeerNode, name string) { block(at, name, "ada") },
+	} {
+		var times [2][]time.Duration
+		for world, hidden := range []int{0, 30} {
+			inCluster(t, func(t *testing.T, n *Network, nodes []*PeerNode) {
+				delay(n, 5*time.Millisecond)
+				ada, bob := connect(t, nodes[0], "ada"), connect(t, nodes[1], "bob")
+				var others []*guest
+				for i := range 30 {
+					hide(nodes[0], fmt.Sprint("u", i))
+					others = append(others, connect(t, nodes[i%3], fmt.Sprint("u", i)))
+				}
+				for i := range 60 { // the ticks of a worker begin with its first room
+					connect(t, nodes[0], fmt.Sprint("d", i)).enter(fmt.Sprint("other", i))
+				}
+				Wait(5 * time.Second)
+				for _, g := range append(others[:hidden:hidden], bob) {
+					g.enter("doc")
+				}
+				Wait(5*time.Second + 30*time.Millisecond)
+				ada.visitor = nodes[0].NewRoomVisitor(ada.Key.User, "ada", timedGuest{ada, time.Now(), &times[world]})
+				ada.enter("doc")
+				random := rand.New(rand.NewPCG(1, 1))
+				for step := range 200 {
+					Wait(time.Duration(1+random.IntN(10))*10*time.Millisecond + time.Microsecond)
+					if i := random.IntN(40); i >= 30 {
+						bob.set(fmt.Sprint(step))
+					} else if i < hidden {
+						others[i].set(fmt.Sprint(step))
+					}
+				}
+			})
+		}
+		if len(times[0]) < 20 || !slices.Equal(times[0], times[1]) {
+			t.Errorf("%s:\n%v\n%v", name, times[0], times[1])
+		}
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"rollcall/actors/internal/env"
 	"rollcall/cluster"
 	"rollcall/messages"
 )
@@ -24,33 +25,52 @@ type room struct {
 	name    string
 	address cluster.Address
 	shard   uint16 // of address
-	visits  map[*visit]struct{}
+	tenant  *tenant
+	closed  bool
+	visits  []*visit
 	readers []*reader
 	usedAt  time.Time // when the room last had a visit or a reader
 
-	own      list
-	unsent   []uint64         // the ids of the own entries that have changed since the last message; may repeat
-	sentTick int64            // the tick during which the last message was sent
-	copies   map[string]*list // by the name of their gateway
-	synced   bool             // the actor has answered the last whole list
-	syncAt   time.Time        // when the whole list is sent next, unless synced
-	syncs    int              // the number of whole lists that await an answer
-	cutAt    time.Time        // when the actor was last out of reach
+	own         list
+	unsent      []uint64         // the ids of the own entries that have changed since the last message; may repeat
+	copies      map[string]*list // by the name of their gateway
+	synced      bool             // the actor has answered the last whole list
+	syncAt      time.Time        // when the whole list is sent next, unless synced
+	syncs       int              // the number of whole lists that await an answer
+	syncedAt    time.Time        // when the actor last answered; zero until then
+	unsureUntil time.Time        // until when the actor may lack members
+	cutAt       time.Time        // when the actor was last out of reach
 
 	members []*member // sorted by MRI
-	sights
+	public  *view     // nil if it must be made again
+	schedule
 }
 
-// putOwn changes an entry of this gateway. Either entry may be nil.
-func (r *room) putOwn(x *visit, before, after *messages.RoomEntry) {
-	if after != nil {
-		r.own.entries[after.Id], r.unsent = after, append(r.unsent, after.Id)
-	} else {
-		delete(r.own.entries, before.Id)
-		r.unsent = append(r.unsent, before.Id)
+// putOwn adds an entry of this gateway, or replaces before if that is not nil.
+func (r *room) putOwn(x *visit, before, after *messages.RoomEntry, now time.Time) {
+	if len(r.own.entries) == 0 {
+		r.worker.census.occupy(r.tenant.id, r.name, now)
 	}
-	r.worker.outgoing[r], r.worker.touched = struct{}{}, append(r.worker.touched, r)
-	r.exchange(before, placed{RoomEntry: after, visit: x})
+	r.own.entries[after.Id] = after
+	r.touch(after.Id)
+	r.exchange(before, placed{RoomEntry: after, visit: x}, now)
+}
+
+func (r *room) removeOwn(e *messages.RoomEntry) {
+	if delete(r.own.entries, e.Id); len(r.own.entries) == 0 {
+		r.worker.census.vacate(r.tenant.id, r.name)
+	}
+	r.touch(e.Id)
+	r.remove(e, nil)
+}
+
+// touch has an entry sent to the actor at the end of the worker's turn. If changes waited for each other, that of a member
+// who hides would delay another's.
+func (r *room) touch(id uint64) {
+	if len(r.unsent) == 0 {
+		r.worker.touched = append(r.worker.touched, r)
+	}
+	r.unsent = append(r.unsent, id)
 }
 
 // resync schedules the exchange of whole lists with the actor.
@@ -59,7 +79,7 @@ func (r *room) resync(at time.Time) {
 		r.synced, r.syncAt = false, at
 	}
 	r.syncs = 0
-	r.worker.outgoing[r] = struct{}{}
+	r.worker.unsynced[r] = struct{}{}
 }
 
 // send tells the actor what has changed. It sends the whole list if that is due, and otherwise the changes, which may be
@@ -73,6 +93,7 @@ func (r *room) send(now time.Time) {
 	if r.syncDue(now) {
 		m = r.own.whole(m.Gateway)
 		m.WantsAll, r.syncAt = true, now.Add(min(syncTimeout<<min(r.syncs, 4), renewEvery))
+		m.LossAgeMs = w.history.lossAge(now)
 		r.syncs++
 	} else {
 		slices.Sort(r.unsent)
@@ -84,7 +105,7 @@ func (r *room) send(now time.Time) {
 			}
 		}
 	}
-	m.Seq, r.unsent, r.sentTick, r.own.heardAt = r.own.seq, nil, w.tick, now
+	m.Seq, r.unsent, r.own.heardAt = r.own.seq, nil, now
 	w.tell(r.address, m)
 }
 
@@ -98,15 +119,30 @@ func (r *room) onNews(m *messages.RoomNews, now time.Time) {
 	case m.Resend:
 		r.resync(now)
 	case m.Complete && r.syncs > 0: // otherwise it answers a list from before the last reason to resync
-		r.synced, r.syncs = true, 0
-		for gateway, l := range r.copies {
-			if !slices.Contains(m.Gateways, gateway) { // its gateway is gone, or has not found a new actor yet
-				r.lose(l, now)
-			}
+		r.onComplete(m, now)
+	}
+}
+
+func (r *room) onComplete(m *messages.RoomNews, now time.Time) {
+	w := r.worker
+	owner, _ := w.env.Node.Table().Owner(r.shard)
+	if r.syncs == 1 && owner.ID != w.env.Node.ID {
+		w.noteRoundTrip(now.Sub(r.syncAt.Add(-syncTimeout)))
+	}
+	r.synced, r.syncs, r.syncedAt, r.unsureUntil = true, 0, now, now.Add(time.Duration(m.UnsureMs)*time.Millisecond)
+	if owner.ID != w.env.Node.ID && owner.Protocol < env.RoomCensusProtocol { // it answers before it has all lists
+		r.unsureUntil = w.history.lastChange(now).Add(w.grace(r.tenant.id))
+	}
+	for gateway, l := range r.copies {
+		if !slices.Contains(m.Gateways, gateway) { // its gateway is gone, or has not found a new actor yet
+			r.lose(l, now)
 		}
-		if slices.ContainsFunc(m.Gateways, func(gateway string) bool { return r.copies[gateway] == nil || r.copies[gateway].lost() }) {
-			r.resync(now.Add(syncTimeout))
-		}
+	}
+	if slices.ContainsFunc(m.Gateways, func(gateway string) bool { return r.copies[gateway] == nil || r.copies[gateway].lost() }) {
+		r.resync(now.Add(syncTimeout))
+	}
+	if len(r.readers) > 0 {
+		r.unsettle()
 	}
 }
 
@@ -114,6 +150,10 @@ func (r *room) onList(m *messages.RoomList, now time.Time) {
 	l := r.copies[m.Gateway]
 	switch {
 	case m.Gateway == r.worker.env.Node.Name, l.outdated(m):
+	case m.LostMs != nil:
+		if l == nil && r.syncedAt.IsZero() { // otherwise this gateway has had the list, and may just have dropped it
+			r.addLost(m, now)
+		}
 	case !l.follows(m):
 		if r.synced {
 			r.resync(now)
@@ -129,8 +169,18 @@ func (r *room) onList(m *messages.RoomList, now time.Time) {
 	}
 }
 
+// addLost takes the list of a gateway that was lost before this one opened the room.
+func (r *room) addLost(m *messages.RoomList, now time.Time) {
+	l := &list{seq: m.Seq, entries: map[uint64]*messages.RoomEntry{}, heardAt: now, lostAt: timeOf(m.LostMs, now)}
+	r.copies[m.Gateway] = l
+	for _, e := range m.Entries {
+		l.entries[e.Id] = e
+		r.exchange(nil, placed{RoomEntry: e, copy: l}, now)
+	}
+}
+
 func (r *room) applyTo(l *list, m *messages.RoomList, now time.Time) {
-	l.apply(m, now, func(before, after *messages.RoomEntry) { r.exchange(before, placed{RoomEntry: after, copy: l}) })
+	l.apply(m, now, func(before, after *messages.RoomEntry) { r.exchange(before, placed{RoomEntry: after, copy: l}, now) })
 }
 
 func (r *room) dropCopy(gateway string, now time.Time) {
@@ -177,19 +227,20 @@ func (r *room) graceOver(deadline, now time.Time) bool {
 	return due(deadline, now)
 }
 
-// noteCut records the time if the room may be cut off from its actor.
-func (r *room) noteCut(now time.Time) {
+// cutOff reports whether the room may be cut off from its actor.
+func (r *room) cutOff() bool {
 	node := r.worker.env.Node
-	if owner, _ := node.Table().Owner(r.shard); !r.synced || node.Suspected(owner.ID) {
-		r.cutAt = now
-	}
+	owner, _ := node.Table().Owner(r.shard)
+	return !r.synced || node.Suspected(owner.ID)
 }
 
 // check is the periodic look at a room. It ends what has run out, and closes an unused room.
 func (r *room) check(now time.Time) {
-	r.noteCut(now)
-	for x := range r.visits {
-		x.check(now)
+	if r.cutOff() {
+		r.cutAt = now
+	}
+	for i := len(r.visits) - 1; i >= 0; i-- { // a visit may end
+		r.visits[i].check(now)
 	}
 	r.checkCopies(now)
 	if len(r.visits)+len(r.readers) > 0 {

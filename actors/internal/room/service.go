@@ -2,9 +2,11 @@ package room
 
 import (
 	"context"
+	"fmt"
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -22,18 +24,20 @@ const maxWorkers = 16
 
 // Service serves the rooms of one gateway. It divides them among workers, one for each CPU.
 type Service struct {
-	env      *env.Env
-	capacity func() int
-	used     atomic.Int64 // the number of rooms and entries
-	refused  condition.Recent[bool]
-	workers  []*worker
-	states   *States
-	waiting  waiting
+	env       *env.Env
+	history   *History
+	capacity  func() int // in bytes
+	full      condition.Recent[bool]
+	roundTrip atomic.Int64 // the usual time in which another node answers, in ns
+	workers   []*worker
+	states    *States
+	census    *census
+	waiting   waiting
 }
 
-// NewService returns a Service that holds at most capacity rooms and entries, and registers it with the node.
-func NewService(e *env.Env, people People, capacity func() int) *Service {
-	s := &Service{env: e, capacity: capacity}
+// NewService returns a Service whose rooms take at most capacity bytes, and registers it with the node.
+func NewService(e *env.Env, h *History, people People, capacity func() int) *Service {
+	s := &Service{env: e, history: h, capacity: capacity, census: newCensus(e, h)}
 	for i := range min(runtime.GOMAXPROCS(0), maxWorkers) {
 		s.workers = append(s.workers, newWorker(s, i))
 	}
@@ -82,6 +86,7 @@ func (s *Service) Resync(shards shard.Set) {
 
 // MembersChanged is like Resync for all shards, since any room may have gained or lost a gateway.
 func (s *Service) MembersChanged() {
+	s.history.lastChange(s.env.Now()) // dates the change
 	var all shard.Set
 	for i := range uint16(shard.Count) {
 		all.Add(i)
@@ -91,10 +96,22 @@ func (s *Service) MembersChanged() {
 
 // Condition returns the result of the budget for rooms.
 func (s *Service) Condition() condition.Result {
-	used, capacity := int(s.used.Load()), s.capacity()
-	if s.refused.Get() && condition.Near(used, capacity) {
+	var used int
+	var fullest usage
+	for _, w := range s.workers {
+		w.mu.Lock()
+		if used += w.usage.bytes; w.usage.largestBytes > fullest.largestBytes {
+			fullest = w.usage
+		}
+		w.mu.Unlock()
+	}
+	capacity := s.capacity()
+	if s.full.Get() && condition.Near(max(used, fullest.bytes*len(s.workers)), capacity) {
 		used = capacity
 	}
-	return condition.Part{Check: "rooms"}.Budget(used, capacity, "rooms and entries in rooms",
-		"Give the nodes more memory, from which the limit follows, or let clients enter fewer rooms. More nodes help little, since each holds whole rooms.")
+	return condition.Part{Check: "rooms"}.Budget(used>>10, capacity>>10, "KiB for rooms", fmt.Sprintf(
+		"The tenant %s has most of them, and yields to smaller ones. Give the nodes more memory, from which the limit follows, or set place-clients, so that a tenant's rooms are at few nodes.",
+		fullest.largest))
 }
+
+func (s *Service) grace(t presence.TenantID) time.Duration { return s.env.Policies.Of(t).Grace }

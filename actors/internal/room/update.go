@@ -1,143 +1,89 @@
 package room
 
 import (
-	"slices"
+	"math"
 	"time"
+)
+
+// The time of a viewer's frame depends only on the changes that the viewer may see, on the viewer's earlier frames, and on
+// the ticks. A viewer who sees few members gets the first change within a tick at once, and further ones at the next tick.
+// One who sees many gets changes only at every fifth or tenth tick.
+
+const (
+	slowPace    = 5
+	slowestPace = 10
+	// sliceWork is the number of viewers and members after which a tenant's turn ends, and the worker looks at its inbox.
+	sliceWork = 2_000
 )
 
 // paceTicks returns the interval between two frames for a viewer who sees so many members.
 func paceTicks(members int) int64 {
 	switch {
 	case members > MaxWindow:
-		return 10
+		return slowestPace
 	case members > 25:
-		return 5
+		return slowPace
 	}
 	return 1
 }
 
-// sights caches the views of a room until its members change.
-type sights struct {
-	public  *view            // nil if it must be made again
-	blocked map[uint64]*view // by the hash of each viewer whom a member has blocked; a view is made when it is needed
+// schedule says when a room's viewers are looked at.
+type schedule struct {
+	queued     bool  // the room is among its tenant's due ones
+	turn       int64 // the slowest pace whose tick has come since the last update; 0 if no tick has
+	fastest    int64 // the fastest pace among the viewers
+	promptTick int64 // the first tick during which some viewer gets a change at once
 }
 
-// invalidate notes that some viewer may see the room differently.
+// invalidate notes that the view has changed.
 func (r *room) invalidate() {
-	r.sights = sights{}
+	r.public = nil
 	r.unsettle()
 }
 
-// unsettle has the next tick look at the room's viewers.
-func (r *room) unsettle() { r.worker.unsettled[r] = struct{}{} }
-
-var emptyView = &view{}
-
-// viewFor returns the room as a visitor may see it. As in presence.Decide, blocks do not apply to applications or to the
-// blocker. A visitor who sees nobody is hiding, and so is not visible either. v.calling must be held.
-func (r *room) viewFor(v *Visitor) *view {
-	if v.conn.SeesNobody() {
-		return emptyView
+// unsettle notes that some viewer may be due a frame.
+func (r *room) unsettle() {
+	if r.worker.unsettled[r] = struct{}{}; r.promptTick <= r.worker.tick || len(r.readers) > 0 {
+		r.enqueue()
 	}
-	if r.public == nil {
-		r.public = viewOf(r.members, func(p *person) bool {
-			for _, viewer := range p.blocked {
-				if r.blocked == nil {
-					r.blocked = map[uint64]*view{}
-				}
-				r.blocked[viewer] = nil
+}
+
+// onTick is called at each tick while the room is unsettled.
+func (r *room) onTick() {
+	for _, pace := range [...]int64{1, slowPace, slowestPace} {
+		if (r.worker.tick+int64(r.shard))%pace == 0 { // large rooms take turns
+			r.turn = max(r.turn, pace)
+		}
+	}
+	if r.turn >= r.fastest || len(r.readers) > 0 {
+		r.enqueue()
+	}
+}
+
+func (r *room) enqueue() {
+	if r.queued {
+		return
+	}
+	if len(r.tenant.due) == 0 {
+		r.worker.turns = append(r.worker.turns, r.tenant)
+	}
+	r.queued, r.tenant.due = true, append(r.tenant.due, r)
+}
+
+// updateSlice updates some of the rooms that are due, in one write for each connection. The tenants take turns, so one that
+// causes more work than there is time for gets fewer frames, and delays the others by one slice.
+func (w *worker) updateSlice(now time.Time) {
+	for work := 0; work < sliceWork && len(w.turns) > 0; {
+		t := pop(&w.turns)
+		for work < sliceWork && len(t.due) > 0 {
+			r := pop(&t.due)
+			if r.queued = false; !r.closed {
+				work += 1 + len(r.visits) + len(r.members)/8
+				r.update(now)
 			}
-			return true
-		})
-	}
-	if r.blocked == nil || v.id.Application() {
-		return r.public
-	}
-	hash := v.id.Hash()
-	own, isBlocked := r.blocked[hash]
-	if !isBlocked {
-		return r.public
-	}
-	if own == nil {
-		own = viewOf(r.members, func(p *person) bool { return p.id == v.id || !slices.Contains(p.blocked, hash) })
-		r.blocked[hash] = own
-	}
-	return own
-}
-
-// graceOfMissing returns how long a client that has reconnected should keep the members that its first view lacks.
-//
-// A gateway that has had the room open for a grace period still lists all who may return, so the missing ones have left.
-// Only the entry of a member in the view may prove that, since the room's own age would reveal visitors who hide.
-func (r *room) graceOfMissing(v *view, now time.Time) time.Duration {
-	grace := r.worker.grace(r.address.ID.Tenant)
-	before := r.worker.env.Latest(now).Add(-grace).UnixMicro()
-	for _, m := range v.members {
-		at, _ := r.find(m.User)
-		if slices.ContainsFunc(r.members[at].entries, func(e placed) bool { return e.visit != nil && e.Entered < before }) {
-			return time.Millisecond // JSON would omit zero
 		}
-	}
-	return grace
-}
-
-// step identifies a frame that viewers can share.
-type step struct {
-	from, to *view
-	size     int
-}
-
-// update queues the frames of a room that are due, and reports whether all its viewers are up to date.
-func (r *room) update(now time.Time) (settled bool) {
-	settled = r.answerReaders()
-	defer clear(r.worker.frames)
-	for x := range r.visits {
-		if !x.visitor.disconnected() && !x.update(now) {
-			settled = false
-		}
-	}
-	return settled
-}
-
-// update reports whether the viewer is up to date.
-func (x *visit) update(now time.Time) bool {
-	r, v, w := x.room, x.visitor, x.room.worker
-	phase := w.tick + int64(r.shard) // large rooms take turns
-	if x.sent == nil && now.Before(x.firstAt) || x.sent != nil && phase%paceTicks(x.sent.total) != 0 {
-		return false
-	}
-	v.calling.Lock()
-	defer v.calling.Unlock()
-	if !v.conn.Ready() {
-		return false
-	}
-	key := step{x.sent, r.viewFor(v.Visitor), x.request.Size}
-	if key.from == key.to {
-		return true
-	}
-	f, made := w.frames[key]
-	if !made {
-		if f = difference(key.from, key.to, key.size); f != nil {
-			f.Room = r.name
-		}
-		if key.from == nil {
-			f.Grace = r.graceOfMissing(key.to, now)
-		}
-		w.frames[key] = f
-	}
-	if x.sent = key.to; f != nil {
-		if v.conn.SendRoom(f); !v.unflushed {
-			v.unflushed, w.unflushed = true, append(w.unflushed, v)
-		}
-	}
-	return true
-}
-
-// updateAll sends the frames that are due, in one write for each connection.
-func (w *worker) updateAll(now time.Time) {
-	for r := range w.unsettled {
-		if r.update(now) {
-			delete(w.unsettled, r)
+		if len(t.due) > 0 {
+			w.turns = append(w.turns, t)
 		}
 	}
 	for _, v := range w.unflushed {
@@ -146,5 +92,78 @@ func (w *worker) updateAll(now time.Time) {
 		v.conn.Flush()
 		v.calling.Unlock()
 	}
-	w.unflushed = emptied(w.unflushed)
+	if w.unflushed = emptied(w.unflushed); len(w.turns) > 0 {
+		signal(w.wake)
+	}
+}
+
+func pop[T any](queue *[]*T) *T {
+	first := (*queue)[0]
+	(*queue)[0], *queue = nil, (*queue)[1:]
+	return first
+}
+
+// update queues the frames of a room that are due.
+func (r *room) update(now time.Time) {
+	known := knowledge{room: r}
+	settled := r.answerReaders(&known, now)
+	r.fastest, r.promptTick = slowestPace, math.MaxInt64
+	for _, x := range r.visits {
+		if x.over() {
+			continue
+		}
+		if !x.due(&known, now) || !x.update(now) {
+			settled = false
+		}
+		if r.fastest = min(r.fastest, x.pace); x.pace == 1 && x.sent.view != nil && !x.seesNobody {
+			r.promptTick = min(r.promptTick, x.sentTick+1)
+		}
+	}
+	r.turn = 0
+	if r.worker.framer.reset(); settled {
+		delete(r.worker.unsettled, r)
+	}
+}
+
+// due reports whether the viewer may get a frame now.
+func (x *visit) due(known *knowledge, now time.Time) bool {
+	r := x.room
+	switch {
+	case x.sent.view == nil:
+		return r.turn > 0 && now.Sub(x.askedAt) >= r.worker.firstFrameAfter() && known.covers(x.askedAt)
+	case x.pace == 1:
+		return x.sentTick != r.worker.tick
+	}
+	return r.turn >= x.pace
+}
+
+// update queues the frame that the viewer lacks, if any. It reports false if the connection is not ready.
+func (x *visit) update(now time.Time) bool {
+	r, v, w := x.room, x.visitor, x.room.worker
+	v.calling.Lock()
+	defer v.calling.Unlock()
+	if !v.conn.Ready() {
+		x.sentTick = w.tick
+		return false
+	}
+	var grace time.Duration
+	if x.sent.view == nil {
+		x.partial, grace = now.Before(r.unsureUntil), r.graceOfMissing(now)
+	}
+	to := sight{r.view(), x.blockers, x.partial}
+	if x.seesNobody = v.conn.SeesNobody(); x.seesNobody { // such a visitor is hiding, and so is not visible either
+		to.view, to.blockers = emptyView, nil
+	}
+	if to.equal(x.sent) {
+		return true
+	}
+	f := w.framer.frame(x.sent, to, x.request, grace)
+	if x.sent = to; f == nil {
+		return true
+	}
+	x.sentTick, x.pace = w.tick, paceTicks(f.Total)
+	if v.conn.SendRoom(f); !v.unflushed {
+		v.unflushed, w.unflushed = true, append(w.unflushed, v)
+	}
+	return true
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
@@ -32,7 +33,7 @@ func TestChangesInManyRoomsAtOnceAreAllWritten(t *testing.T) {
 		for round, typing := range []bool{false, true} {
 			for i, g := range guests {
 				for j := range room.MaxRooms {
-					g.request.Room, g.request.Typing = fmt.Sprint(i/2, "/", j), typing
+					g.request.Room, g.request.Typing = fmt.Sprint(i/2, "/", j), typing && i%2 == 0
 					testkit.Must(t, g.visitor.Enter(g.request))
 				}
 			}
@@ -42,6 +43,27 @@ func TestChangesInManyRoomsAtOnceAreAllWritten(t *testing.T) {
 					t.Errorf("round %d: guest %d was written %d frames, want %d", round, i, got, want)
 				}
 			}
+		}
+	})
+}
+
+func TestASmallRoomSendsAChangeAtOnceAndTenASecondAtMost(t *testing.T) {
+	withAda(t, func(t *testing.T, nodes []*PeerNode, ada *guest) {
+		bob := connect(t, nodes[1], "bob").enter("doc")
+		for i := range 5 {
+			Wait(time.Second + 17*time.Millisecond)
+			bob.set(fmt.Sprint(i))
+			Wait(time.Millisecond)
+			ada.sees(fmt.Sprint("ada bob=", i))
+		}
+		ada.taken()
+		for i := range 100 {
+			Wait(10 * time.Millisecond)
+			bob.set(fmt.Sprint("x", i))
+		}
+		Wait(settle)
+		if ada.sees("ada bob=x99"); len(ada.taken()) > 11 {
+			t.Error("too many frames")
 		}
 	})
 }

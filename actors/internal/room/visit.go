@@ -1,38 +1,46 @@
 package room
 
 import (
-	"cmp"
+	"errors"
 	"time"
 
 	"rollcall/messages"
 )
 
-// firstFrameAfter is the least time between a request and its first frame. Usually the other gateways' lists and the
-// members' states have arrived by then. Waiting for them would reveal people who hide.
-const firstFrameAfter = 25 * time.Millisecond
+// TokenGrace is how long an entry outlasts a token that has expired or was withdrawn, so that the client can enter with a
+// new one unnoticed.
+const TokenGrace = 4 * time.Second
 
 // visit is one connection's stay in a room.
 type visit struct {
 	visitor *share
 
 	// These fields are guarded by the Visitor's mutex.
-	wanted *Request // the newest request; nil once the room is left
-	queued bool     // the visit is among its share's changed ones
+	wanted  *Request // the newest request; nil once the room is left
+	queued  bool     // the visit is among its share's changed ones
+	yielded string   // the name of the room, if it was left to make space for another
 
 	// The other fields are used only by the worker.
-	room    *room // nil before the visit has begun, and after it has ended
-	request *Request
-	entry   *messages.RoomEntry // nil while the visitor only listens, or has been absent for too long
+	room     *room // nil before the visit has begun, and after it has ended
+	index    int   // among the room's visits
+	request  *Request
+	entry    *messages.RoomEntry // nil while the visitor only listens, or has been absent for too long
+	dataAt   int64               // when the request's data was set, in the cluster's Unix µs; 0 if there never was any
+	endsAt   time.Time           // zero unless the visit's token has ended
+	blockers []string
 
-	sent       *view     // what the client has; nil if it is due a complete frame
-	firstAt    time.Time // the complete frame is not sent before this time
-	seesNobody bool      // the result of Conn.SeesNobody at the last look
+	sent       sight     // what the client has; without a view if it is due a complete frame
+	askedAt    time.Time // when it asked for that
+	sentTick   int64     // the tick during which it last got a frame
+	pace       int64
+	partial    bool
+	seesNobody bool // the result of Conn.SeesNobody at the last look
 }
 
 // takeRequests makes the visits match their newest requests.
 func (sh *share) takeRequests(now time.Time) {
 	sh.mu.Lock()
-	changed, closed := sh.changed, sh.closed
+	changed, closed, within := sh.changed, sh.closed, sh.closeWithin
 	requests := make([]*Request, len(changed))
 	for i, x := range changed {
 		requests[i], x.queued = x.wanted, false
@@ -40,92 +48,149 @@ func (sh *share) takeRequests(now time.Time) {
 	sh.changed, sh.scheduled = nil, false
 	sh.mu.Unlock()
 	if closed && !sh.disconnected() { // the entries wait for the user's return
-		if sh.leavesAt = sh.absentUntil(); sh.leavesAt.IsZero() {
-			sh.leavesAt = now.Add(sh.worker.grace(sh.id.Tenant))
-		}
+		sh.leavesAt = earlier(sh.absentUntil(), now.Add(min(sh.worker.grace(sh.id.Tenant), within)))
 	}
 	for i, x := range changed {
 		x.take(requests[i], now)
 	}
 }
 
+// earlier returns the earlier of two times, of which the zero time stands for never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
 func (x *visit) take(r *Request, now time.Time) {
 	switch v := x.visitor; {
 	case r == nil:
-		x.end()
+		if x.end(); x.yielded != "" { // the Visitor no longer has the visit, so the field is constant
+			v.tell(x.yielded, errListenerYielded)
+		}
 		return
 	case x.room != nil:
-		if r.Size != x.request.Size {
+		if r != x.request && (r.Size != x.request.Size || !x.endsAt.IsZero()) {
 			x.restart(now)
 		}
 	case v.disconnected():
 		v.forget(x, r)
 		return
 	default:
-		room, err := v.worker.open(v.id.Tenant, r.Room, now)
-		if err != nil {
+		if err := x.begin(r, now); err != nil {
 			v.refuse(x, r, err)
 			return
 		}
-		x.room, room.visits[x] = room, struct{}{}
-		x.restart(now)
 	}
-	x.request = r
+	x.setRequest(r, now)
 	x.follow(now)
+}
+
+func (x *visit) begin(request *Request, now time.Time) error {
+	w := x.visitor.worker
+	r, err := w.open(x.visitor.id.Tenant, request.Room, visitBytes, !request.Listen, now)
+	if err != nil {
+		return err
+	}
+	x.room, x.index, r.visits = r, len(r.visits), append(r.visits, x)
+	w.charge(r.tenant, visitBytes)
+	x.findBlockers()
+	x.restart(now)
+	return nil
+}
+
+// setRequest dates the data by when the client has set it, so that a reconnect does not make old data the newest.
+func (x *visit) setRequest(r *Request, now time.Time) {
+	if x.request == nil && (r.Data != "" || r.DataAge != nil) || x.request != nil && r.Data != x.request.Data {
+		stamp := x.room.worker.stamp(now)
+		if r.DataAge != nil {
+			stamp -= r.DataAge.Microseconds()
+		}
+		x.dataAt = max(stamp, x.dataAt+1)
+	}
+	if x.request = r; r.Listen {
+		x.room.tenant.listeners[x] = struct{}{}
+	} else {
+		delete(x.room.tenant.listeners, x)
+	}
 }
 
 // restart schedules a complete frame.
 func (x *visit) restart(now time.Time) {
-	x.sent, x.firstAt = nil, now.Add(firstFrameAfter)
-	x.room.unsettle()
+	x.sent, x.askedAt, x.endsAt, x.pace, x.room.fastest = sight{}, now, time.Time{}, 1, 1
+	x.room.worker.unsettled[x.room] = struct{}{}
 }
+
+// over reports whether the visit only keeps its entry for the user's return.
+func (x *visit) over() bool { return x.visitor.disconnected() || !x.endsAt.IsZero() }
+
+// absentUntil returns when the entry ends unless the device returns, or the zero time if it is there.
+func (x *visit) absentUntil() time.Time { return earlier(x.visitor.absentUntil(), x.endsAt) }
 
 // check brings a visit up to date with its connection and the time.
 func (x *visit) check(now time.Time) {
-	if v := x.visitor; !v.disconnected() {
-		if err := cmp.Or(x.room.worker.ruledOut, x.request.Allowed()); err != nil {
+	if r := x.room; !x.over() {
+		switch err := x.request.Allowed(); {
+		case r.worker.ruledOut != nil:
+			x.fail(r.worker.ruledOut)
+			return
+		case errors.Is(err, messages.ErrForbidden):
 			x.fail(err)
 			return
-		}
-		if seesNobody := v.seesNobody(); seesNobody != x.seesNobody {
-			x.seesNobody = seesNobody
-			x.room.unsettle()
+		case err != nil:
+			x.suspend(err, now)
+		case x.partial && !now.Before(r.unsureUntil):
+			x.partial = false
+			r.unsettle()
+		case x.visitor.seesNobody() != x.seesNobody:
+			r.unsettle()
 		}
 	}
 	x.follow(now)
 }
 
+// suspend tells the client that the visit's token has ended, and keeps the entry for TokenGrace.
+func (x *visit) suspend(err error, now time.Time) {
+	v := x.visitor
+	v.mu.Lock()
+	newest := x.wanted == x.request
+	v.mu.Unlock()
+	if newest {
+		x.endsAt = now.Add(TokenGrace)
+		v.tell(x.request.Room, err)
+	}
+}
+
 // follow makes the entry match the request and the state of the device.
 func (x *visit) follow(now time.Time) {
-	r, until := x.room, x.visitor.absentUntil()
+	r, request, until := x.room, x.request, x.absentUntil()
 	absent := !until.IsZero()
-	if x.request.Listen || absent && (x.entry == nil || r.graceOver(until, now) || r.superseded(x.entry)) {
-		if x.withdraw(); x.visitor.disconnected() {
+	if request.Listen || absent && (x.entry == nil || r.graceOver(until, now) || r.superseded(x.entry)) {
+		if x.withdraw(); x.over() {
 			x.end()
-			x.visitor.forget(x, x.request)
+			x.visitor.forget(x, request)
 		}
 		return
 	}
-	typing := !absent && x.request.Typing && !due(x.request.at.Add(TypingTime), now)
+	typing := !absent && request.Typing && !due(request.at.Add(TypingTime), now)
 	before := x.entry
-	if before != nil && before.Typing == typing && before.Absent == absent && before.Data == x.request.Data {
+	if before != nil && before.Typing == typing && before.Absent == absent && before.Data == request.Data {
 		return
 	}
 	if before == nil && r.full(x.visitor.id.MRI) {
 		x.fail(errRoomFull)
 		return
 	}
-	e := &messages.RoomEntry{Mri: x.visitor.id.MRI, UserName: x.visitor.name, Data: x.request.Data, Typing: typing, Absent: absent}
-	switch stamp := r.worker.stamp(now); {
-	case before == nil:
-		e.Id, e.Entered, e.Changed = r.worker.nextNumber(), stamp, stamp
-	case before.Data == e.Data:
-		e.Id, e.Entered, e.Changed = before.Id, before.Entered, before.Changed
-	default:
-		e.Id, e.Entered, e.Changed = before.Id, before.Entered, stamp
+	x.entry = &messages.RoomEntry{
+		Mri: x.visitor.id.MRI, UserName: x.visitor.name, Data: request.Data, Changed: x.dataAt, Typing: typing, Absent: absent,
 	}
-	x.entry = e
-	r.putOwn(x, before, e)
+	if before == nil {
+		x.entry.Id, x.entry.Entered = r.worker.nextNumber(), r.worker.stamp(now)
+	} else {
+		x.entry.Id, x.entry.Entered = before.Id, before.Entered
+	}
+	r.putOwn(x, before, x.entry, now)
 }
 
 // due reports whether the next periodic look would come after the deadline.
@@ -135,20 +200,27 @@ func due(deadline, now time.Time) bool { return deadline.Sub(now) < checkEvery }
 func (x *visit) withdraw() {
 	if before := x.entry; before != nil {
 		x.entry = nil
-		x.room.putOwn(x, before, nil)
+		x.room.removeOwn(before)
 	}
 }
 
-// end takes the visit out of its room, if it is in one.
+// end takes the visit out of its room, if it is in one. The room's last visit takes its place.
 func (x *visit) end() {
-	if x.room != nil {
-		x.withdraw()
-		delete(x.room.visits, x)
-		x.room, x.sent = nil, nil
+	r := x.room
+	if r == nil {
+		return
 	}
+	x.withdraw()
+	last := len(r.visits) - 1
+	r.visits[x.index], r.visits[last].index = r.visits[last], x.index
+	r.visits[last], r.visits = nil, r.visits[:last]
+	delete(r.tenant.listeners, x)
+	r.worker.charge(r.tenant, -visitBytes)
+	x.room, x.request, x.sent, x.dataAt = nil, nil, sight{}, 0
 }
 
 func (x *visit) fail(err error) {
+	request := x.request
 	x.end()
-	x.visitor.refuse(x, x.request, err)
+	x.visitor.refuse(x, request, err)
 }

@@ -2,6 +2,7 @@ package room
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"time"
@@ -17,7 +18,7 @@ import (
 const (
 	MaxName    = 128   // the length of a room's name, in bytes
 	MaxData    = 256   // the size of a member's data, in bytes
-	MaxRooms   = 32    // the rooms of one connection
+	MaxRooms   = 128   // the rooms of one connection
 	MaxMembers = 2_000 // the people in one room, including those who hide
 	MaxWindow  = 200   // the members that one client is shown
 	MaxTyping  = 10    // the typing members that one client is shown
@@ -31,16 +32,20 @@ const TypingTime = 6 * time.Second
 
 // Request enters a room, or replaces the connection's earlier request for it.
 type Request struct {
-	Room   string
-	Size   int    // the number of members to list
-	Data   string // opaque to this package
-	Typing bool
-	Listen bool // the visitor only watches
+	Room string
+	Size int    // the number of members to list
+	Data string // opaque to this package
+	// DataAge is the time since the client has set the data, or removed it. If it is nil, other data counts as new.
+	DataAge *time.Duration
+	Typing  bool
+	Listen  bool // the visitor only watches
 
 	// Allowed returns an error once the visitor may no longer be in the room. It is called every second, and must not block.
+	// Any error but messages.ErrForbidden means that a token has ended.
 	Allowed func() error
 
-	at time.Time
+	at     time.Time
+	roster bool // the frames have all members, and tell only of entering and leaving
 }
 
 // Conn is a client's connection. The Service makes one call at a time, which must not block.
@@ -61,15 +66,17 @@ type Conn interface {
 type Visitor struct {
 	service *Service
 	id      presence.UserID
+	hash    uint64 // of id
 	name    string
 
 	calling sync.Mutex // held during each call of conn
 	conn    Conn
 
-	mu     sync.Mutex
-	visits map[string]*visit // by room
-	shares []*share
-	closed bool
+	mu          sync.Mutex
+	visits      map[string]*visit // by room
+	shares      []*share
+	closed      bool
+	closeWithin time.Duration
 }
 
 // share is the part of a Visitor that one worker serves.
@@ -88,13 +95,15 @@ type share struct {
 
 // NewVisitor returns a Visitor without rooms. name is that in the user's token. Call Close when the connection has ended.
 func (s *Service) NewVisitor(id presence.UserID, name string, c Conn) *Visitor {
-	return &Visitor{service: s, id: id, name: name, conn: c, visits: map[string]*visit{}}
+	return &Visitor{service: s, id: id, hash: id.Hash(), name: name, conn: c, visits: map[string]*visit{}}
 }
 
 var (
 	errOldMember = messages.ErrOldMember.With("a node of the cluster is of a release without rooms: upgrade all nodes first")
 	errRoomFull  = messages.ErrWatchLimit.With(fmt.Sprintf("the room is full: it can have %d members", MaxMembers)).After(10 * time.Second)
-	errNodeFull  = messages.ErrOverloaded.With("this node has as many rooms and members as it can hold").After(10 * time.Second)
+
+	errTooManyRooms    = messages.ErrWatchLimit.With(fmt.Sprintf("a connection can be in %d rooms, leave one first", MaxRooms))
+	errListenerYielded = messages.ErrWatchLimit.With(fmt.Sprintf("a connection can be in %d rooms, and has left this one to be a member of another", MaxRooms))
 )
 
 // admit returns an error unless name is that of a room, and the cluster can have rooms.
@@ -130,8 +139,8 @@ func (v *Visitor) Enter(r Request) error {
 	case len(r.Data) > MaxData:
 		return messages.ErrBadRequest.With(fmt.Sprintf("data: has %d bytes as JSON, want at most %d", len(r.Data), MaxData))
 	case x != nil:
-	case len(v.visits) == MaxRooms:
-		return messages.ErrWatchLimit.With(fmt.Sprintf("a connection can be in %d rooms, leave one first", MaxRooms))
+	case len(v.visits) >= MaxRooms && !r.roster && (r.Listen || !v.yieldListener()):
+		return errTooManyRooms
 	default:
 		x = &visit{visitor: v.shareOf(v.service.workerOf(Address(v.id.Tenant, r.Room)))}
 		v.visits[r.Room] = x
@@ -139,6 +148,22 @@ func (v *Visitor) Enter(r Request) error {
 	r.at = v.service.env.Now()
 	x.want(&r)
 	return nil
+}
+
+// yieldListener leaves the room with the oldest request among those in which the visitor only listens. It reports false if
+// there is none.
+func (v *Visitor) yieldListener() bool {
+	var oldest *visit
+	for _, x := range v.visits {
+		if x.wanted.Listen && (oldest == nil || x.wanted.at.Before(oldest.wanted.at)) {
+			oldest = x
+		}
+	}
+	if oldest != nil {
+		oldest.yielded = oldest.wanted.Room
+		v.leave(oldest.yielded)
+	}
+	return oldest != nil
 }
 
 func (v *Visitor) shareOf(w *worker) *share {
@@ -193,13 +218,16 @@ func (v *Visitor) leave(room string) {
 
 // Close reports that the connection has ended. Its entries stay for the tenant's grace period, in which the client may
 // enter again on another connection.
-func (v *Visitor) Close() {
+func (v *Visitor) Close() { v.CloseWithin(math.MaxInt64) }
+
+// CloseWithin is like Close, but the entries stay for at most d.
+func (v *Visitor) CloseWithin(d time.Duration) {
 	var oldest *Visitor
 	v.mu.Lock()
 	if !v.closed && len(v.visits) > 0 {
 		oldest = v.service.waiting.add(v)
 	}
-	v.closed = true
+	v.closed, v.closeWithin = true, d
 	for _, x := range v.visits {
 		x.want(x.wanted)
 	}
@@ -224,11 +252,15 @@ func (v *Visitor) forget(x *visit, r *Request) bool {
 // refuse forgets a request, and tells the client why.
 func (v *Visitor) refuse(x *visit, r *Request, err error) {
 	if v.forget(x, r) {
-		v.calling.Lock()
-		defer v.calling.Unlock()
-		v.conn.SendRoom(&Frame{Room: r.Room, Err: err})
-		v.conn.Flush()
+		v.tell(r.Room, err)
 	}
+}
+
+func (v *Visitor) tell(room string, err error) {
+	v.calling.Lock()
+	defer v.calling.Unlock()
+	v.conn.SendRoom(&Frame{Room: room, Err: err})
+	v.conn.Flush()
 }
 
 func (sh *share) disconnected() bool { return !sh.leavesAt.IsZero() }

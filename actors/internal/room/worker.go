@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// tickEvery is the interval at which changes are sent to the actors and the clients.
+	// tickEvery is the least interval between two frames of a room for one client.
 	tickEvery = 100 * time.Millisecond
 	// checkEvery is the interval of the look at every room and visit, which ends what has run out.
 	checkEvery = time.Second
@@ -31,16 +31,18 @@ type worker struct {
 
 	mu    sync.Mutex
 	inbox inbox
+	usage usage // at the last periodic look
 
-	rooms     map[presence.UserID]*room // by the ID in their address
-	people    map[presence.UserID]*person
+	rooms  map[presence.UserID]*room // by the ID in their address
+	people map[presence.UserID]*person
+	budget
 	entries   int
-	reported  struct{ rooms, entries int } // the worker's part of the metrics
-	ruledOut  error                        // the result of checkMembers at the last periodic look
-	touched   []*room                      // rooms whose own list has changed since the last call of work
-	outgoing  map[*room]struct{}           // rooms with unsent changes, or without the actor's answer
-	unsettled map[*room]struct{}           // rooms whose viewers may be due a frame
-	frames    map[step]*Frame              // those of the room that is being updated
+	ruledOut  error              // the result of checkMembers at the last periodic look
+	touched   []*room            // rooms that have something to tell their actors
+	unsynced  map[*room]struct{} // rooms without the actor's answer
+	unsettled map[*room]struct{} // rooms whose viewers may be due a frame
+	turns     []*tenant          // those with rooms that are due, in the order of their turns
+	framer    framer
 	unflushed []*share
 	tick      int64
 	checkAt   time.Time
@@ -48,7 +50,7 @@ type worker struct {
 	stamped   int64  // the last result of stamp
 }
 
-// inbox holds what has arrived since the last call of work.
+// inbox holds what has arrived since the last call of takeInbox.
 type inbox struct {
 	shares  []*share // those whose requests have changed
 	news    []news
@@ -71,7 +73,8 @@ func newWorker(s *Service, index int) *worker {
 // reset replaces the empty maps, because Go maps never release memory.
 func (w *worker) reset() {
 	w.rooms, w.people = map[presence.UserID]*room{}, map[presence.UserID]*person{}
-	w.outgoing, w.unsettled, w.frames = map[*room]struct{}{}, map[*room]struct{}{}, map[step]*Frame{}
+	w.unsynced, w.unsettled = map[*room]struct{}{}, map[*room]struct{}{}
+	w.tenants, w.framer = map[presence.TenantID]*tenant{}, framer{steps: map[step]*Frame{}}
 }
 
 // post changes the inbox. It may be called from any goroutine.
@@ -105,23 +108,24 @@ func (w *worker) run(ctx context.Context) {
 	for {
 		select {
 		case <-w.wake:
-			w.work(w.env.Now())
+			w.takeInbox(w.env.Now())
 		case <-ticks:
 			w.onTick(w.env.Now())
 		case <-ctx.Done():
 			return
 		}
+		w.finishTurn(w.env.Now())
 		if len(w.rooms) > 0 && ticks == nil {
 			ticks = time.Tick(tickEvery)
 		} else if len(w.rooms) == 0 && ticks != nil {
 			ticks = nil
 			w.reset()
+			w.report()
 		}
 	}
 }
 
-// work handles what has arrived. It sends a room's first change within a tick at once, and leaves the others to the tick.
-func (w *worker) work(now time.Time) {
+func (w *worker) takeInbox(now time.Time) {
 	w.mu.Lock()
 	in := w.inbox
 	w.inbox = inbox{}
@@ -141,12 +145,18 @@ func (w *worker) work(now time.Time) {
 	for _, x := range in.readers {
 		w.takeReader(x, now)
 	}
+}
+
+// finishTurn sends the changes to the actors, and some of the frames that are due to the clients.
+func (w *worker) finishTurn(now time.Time) {
+	w.shedOverdraft(now)
 	for _, r := range w.touched {
-		if r.own.seq == 0 || len(r.unsent) > 0 && r.sentTick != w.tick {
+		if !r.closed && (r.own.seq == 0 || len(r.unsent) > 0) {
 			r.send(now)
 		}
 	}
 	w.touched = emptied(w.touched)
+	w.updateSlice(now)
 }
 
 // emptied returns an empty slice that reuses the memory of s, and keeps none of its elements alive.
@@ -167,79 +177,93 @@ func (w *worker) resync(shards *shard.Set, now time.Time) {
 func (w *worker) onNews(m news, now time.Time) {
 	if r := w.rooms[m.room]; r != nil {
 		r.onNews(m.RoomNews, now)
-	} else if m.List != nil { // the message that closed the room may be lost
-		w.tellClosed(cluster.Address{Kind: cluster.RoomKind, ID: m.room})
+	} else if m.List != nil { // the actor asks whether there is a list, or has missed that the room was closed
+		w.tellClosed(cluster.Address{Kind: cluster.RoomKind, ID: m.room}, now)
 	}
 }
 
-// onTick sends the changes to the actors and the frames to the clients.
 func (w *worker) onTick(now time.Time) {
+	w.tick++
 	if !now.Before(w.checkAt) {
 		w.checkAt = now.Add(checkEvery - checkEvery/20) // the tenth tick from now, even if that comes a little early
 		w.ruledOut = w.checkMembers()
 		for _, r := range w.rooms {
 			r.check(now)
 		}
-		w.env.Metrics.Rooms.Add(float64(len(w.rooms) - w.reported.rooms))
-		w.env.Metrics.RoomEntries.Add(float64(w.entries - w.reported.entries))
-		w.reported.rooms, w.reported.entries = len(w.rooms), w.entries
+		w.findLargest()
+		w.report()
 	}
 	syncs := 0
-	for r := range w.outgoing {
-		if r.syncDue(now) {
-			if syncs++; syncs > syncsPerTick {
-				continue
-			}
-		}
-		if r.syncDue(now) || len(r.unsent) > 0 {
-			r.send(now)
-		}
+	for r := range w.unsynced {
 		if r.synced {
-			delete(w.outgoing, r)
+			delete(w.unsynced, r)
+		} else if r.syncDue(now) && syncs < syncsPerTick {
+			r.send(now)
+			syncs++
 		}
 	}
-	w.updateAll(now)
-	w.touched = emptied(w.touched)
-	w.tick++
+	for r := range w.unsettled {
+		r.onTick()
+	}
 }
 
-// open returns a room, and opens it if necessary. It returns an error if the gateway can take no further visit.
-func (w *worker) open(tenant presence.TenantID, name string, now time.Time) (*room, error) {
-	if int(w.used.Load()) >= w.capacity() {
-		w.refused.Set(true)
+// usage is what a worker holds.
+type usage struct {
+	rooms, entries, bytes int
+	largest               presence.TenantID
+	largestBytes          int
+}
+
+// report publishes the worker's usage.
+func (w *worker) report() {
+	u := usage{rooms: len(w.rooms), entries: w.entries, bytes: w.used}
+	if w.largest != nil {
+		u.largest, u.largestBytes = w.largest.id, w.largest.used
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.env.Metrics.Rooms.Add(float64(u.rooms - w.usage.rooms))
+	w.env.Metrics.RoomEntries.Add(float64(u.entries - w.usage.entries))
+	w.env.Metrics.RoomBytes.Add(float64(u.bytes - w.usage.bytes))
+	w.usage = u
+}
+
+// open returns a room, and opens it if necessary. It returns an error if the tenant cannot have so many bytes more, which
+// are for a member or for a listener.
+func (w *worker) open(tenant presence.TenantID, name string, bytes int, member bool, now time.Time) (*room, error) {
+	address := Address(tenant, name)
+	if w.rooms[address.ID] == nil {
+		bytes += roomBytes
+	}
+	if !w.makeSpace(tenant, bytes, member, now) {
 		return nil, errNodeFull
 	}
-	address := Address(tenant, name)
 	r := w.rooms[address.ID]
 	if r == nil {
-		r = &room{worker: w, name: name, address: address, shard: address.Shard(), visits: map[*visit]struct{}{}, copies: map[string]*list{}}
+		r = &room{worker: w, name: name, address: address, shard: address.Shard(), copies: map[string]*list{}}
 		r.own.entries = map[uint64]*messages.RoomEntry{}
-		w.rooms[address.ID], w.outgoing[r], w.touched = r, struct{}{}, append(w.touched, r)
-		w.used.Add(1)
+		w.rooms[address.ID], w.unsynced[r], w.touched = r, struct{}{}, append(w.touched, r)
+		w.addRoom(r)
 	}
 	r.usedAt = now
 	return r, nil
 }
 
-// close closes a room that has no visits.
+// close closes a room that has no visits and no readers.
 func (w *worker) close(r *room, now time.Time) {
 	for gateway := range r.copies {
 		r.dropCopy(gateway, now)
 	}
+	r.closed = true
 	delete(w.rooms, r.address.ID)
-	delete(w.outgoing, r)
+	delete(w.unsynced, r)
 	delete(w.unsettled, r)
-	w.used.Add(-1)
-	w.tellClosed(r.address)
+	w.removeRoom(r)
+	w.tellClosed(r.address, now)
 }
 
-func (w *worker) countEntries(n int) {
-	w.entries += n
-	w.used.Add(int64(n))
-}
-
-func (w *worker) tellClosed(a cluster.Address) {
-	w.tell(a, &messages.RoomList{Gateway: w.env.Node.Name, Seq: w.nextNumber(), Closed: true})
+func (w *worker) tellClosed(a cluster.Address, now time.Time) {
+	w.tell(a, &messages.RoomList{Gateway: w.env.Node.Name, Seq: w.nextNumber(), Closed: true, LossAgeMs: w.history.lossAge(now)})
 }
 
 func (w *worker) tell(a cluster.Address, m *messages.RoomList) {
@@ -258,5 +282,3 @@ func (w *worker) stamp(now time.Time) int64 {
 	w.stamped = max(w.stamped+1, w.env.Latest(now).UnixMicro())
 	return w.stamped
 }
-
-func (w *worker) grace(t presence.TenantID) time.Duration { return w.env.Policies.Of(t).Grace }
