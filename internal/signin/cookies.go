@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,6 +32,9 @@ const (
 	maxLogins = 4
 )
 
+// securePrefix makes a browser take a cookie only from a secure address, and only for the host that sets it.
+const securePrefix = "__Host-"
+
 // sealer is the part of *cookiekeys.Keys that cookies uses.
 type sealer interface {
 	Seal(purpose string, value []byte) []byte
@@ -40,6 +44,7 @@ type sealer interface {
 // cookies reads and writes the sealed cookies of one page.
 type cookies struct {
 	keys  sealer
+	http  bool   // the page is on http, and so on this machine
 	name  string // the beginning of every cookie's name
 	scope string // sealed into each cookie, so that a refresh token is only ever sent to the provider that issued it
 }
@@ -76,8 +81,30 @@ func setCookie(w http.ResponseWriter, name, value string, life time.Duration) {
 		life = -time.Second
 	}
 	http.SetCookie(w, &http.Cookie{
-		Name: name, Value: value, Path: "/", MaxAge: int(life.Seconds()), Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode,
+		Name: name, Value: value, Path: "/", MaxAge: int(life.Seconds()), HttpOnly: true, SameSite: http.SameSiteLaxMode,
+		Secure: strings.HasPrefix(name, securePrefix),
 	})
+}
+
+// variants returns the kinds of cookie that a sign-in offers. WebKit keeps no secure cookie from http, even on localhost, so
+// there it also gets a plain one.
+func (c cookies) variants() []cookies {
+	if !c.http {
+		return []cookies{c}
+	}
+	plain := c
+	plain.name = strings.TrimPrefix(c.name, securePrefix)
+	return []cookies{c, plain}
+}
+
+// of returns the first variant that the browser of a request has kept.
+func (c cookies) of(r *http.Request) cookies {
+	for _, v := range c.variants() {
+		if slices.ContainsFunc(r.Cookies(), func(cookie *http.Cookie) bool { return strings.HasPrefix(cookie.Name, v.name+"-") }) {
+			return v
+		}
+	}
+	return c
 }
 
 func (c cookies) partName(i int) string { return c.name + "-" + strconv.Itoa(i) }
@@ -85,7 +112,7 @@ func (c cookies) partName(i int) string { return c.name + "-" + strconv.Itoa(i) 
 func (c cookies) session(r *http.Request) (*messages.PageSession, error) {
 	var text strings.Builder
 	for i := range maxParts {
-		if part, err := r.Cookie(c.partName(i)); err == nil {
+		if part, err := r.Cookie(c.of(r).partName(i)); err == nil {
 			text.WriteString(part.Value)
 		}
 	}
@@ -126,22 +153,24 @@ func (c cookies) addLogin(w http.ResponseWriter, r *http.Request, login *message
 	if err != nil {
 		return err
 	}
-	var earlier []string
-	for _, cookie := range r.Cookies() {
-		if strings.HasPrefix(cookie.Name, c.loginName("")) {
-			earlier = append(earlier, cookie.Name)
+	for _, v := range c.variants() {
+		var earlier []string
+		for _, cookie := range r.Cookies() {
+			if strings.HasPrefix(cookie.Name, v.loginName("")) {
+				earlier = append(earlier, cookie.Name)
+			}
 		}
+		for _, name := range earlier[:max(0, len(earlier)+1-maxLogins)] {
+			setCookie(w, name, "", 0)
+		}
+		setCookie(w, v.loginName(login.State), text, loginTime)
 	}
-	for _, name := range earlier[:max(0, len(earlier)+1-maxLogins)] {
-		setCookie(w, name, "", 0)
-	}
-	setCookie(w, c.loginName(login.State), text, loginTime)
 	return nil
 }
 
 // takeLogin returns the sign-in that this browser has begun with state, and deletes its cookie.
 func (c cookies) takeLogin(w http.ResponseWriter, r *http.Request, state string, now time.Time) (*messages.PageLogin, error) {
-	cookie, err := r.Cookie(c.loginName(state))
+	cookie, err := r.Cookie(c.of(r).loginName(state))
 	if err != nil {
 		return nil, errSignedOut
 	}
@@ -149,7 +178,9 @@ func (c cookies) takeLogin(w http.ResponseWriter, r *http.Request, state string,
 	if err := c.open("login", cookie.Value, login); err != nil {
 		return nil, err
 	}
-	setCookie(w, cookie.Name, "", 0)
+	for _, v := range c.variants() {
+		setCookie(w, v.loginName(state), "", 0)
+	}
 	if login.State != state || now.UnixMilli() > login.ExpiresMs {
 		return nil, errSignedOut
 	}

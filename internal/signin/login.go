@@ -72,7 +72,7 @@ func (s *Service) callback(w http.ResponseWriter, r *http.Request) {
 		session, err = s.begin(r.Context(), login, query)
 	}
 	if err == nil {
-		err = s.cookies.setSession(w, session)
+		err = s.cookies.of(r).setSession(w, session)
 	}
 	if err != nil {
 		s.showFailure(w, login.GetView(), err)

@@ -93,7 +93,7 @@ func New(c Config, f *front.Front) *Service {
 	s := &Service{
 		config: c, front: f, provider: newProvider(c, f.Now), warnings: ratelog.New(f.Log, f.Now), mux: http.NewServeMux(),
 		cookies: cookies{
-			keys: clusterdata.Of(f.Actors).CookieKeys, name: fmt.Sprintf("__Host-rollcall-%x", page[:3]),
+			keys: clusterdata.Of(f.Actors).CookieKeys, name: fmt.Sprintf(securePrefix+"rollcall-%x", page[:3]), http: strings.HasPrefix(c.URL, "http:"),
 			scope: strings.Join([]string{c.URL, c.Issuer, c.ClientID}, " "),
 		},
 	}
@@ -139,9 +139,9 @@ func (s *Service) token(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case answer.Session == nil:
-		s.cookies.clearSession(w)
+		s.cookies.of(r).clearSession(w)
 	case answer.Session.Renewals != session.Renewals:
-		err = s.cookies.setSession(w, answer.Session)
+		err = s.cookies.of(r).setSession(w, answer.Session)
 	}
 	if err = errors.Join(answer.Failure.Err(), err); err != nil {
 		writeFailure(w, err)
@@ -164,7 +164,7 @@ func (s *Service) signOut(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		s.end(context.WithoutCancel(r.Context()), session)
 	}
-	s.cookies.clearSession(w)
+	s.cookies.of(r).clearSession(w)
 	w.WriteHeader(http.StatusNoContent)
 }
 
