@@ -59,3 +59,8 @@ func (s *Store) mergeMarker(ctx context.Context, u presence.UserID, marker prese
 	s.Merge([]Commit{{User: u, Elements: []presence.Element{marker}}}, nil, func(_ []bool, err error) { stored <- err })
 	return cmp.Or(<-stored, ctx.Err())
 }
+
+// UsersOf calls each for the users of a tenant who have a stored key, and may repeat one. It stops at the first error.
+func (s *Store) UsersOf(ctx context.Context, t presence.TenantID, each func(presence.UserID) error) error {
+	return s.users.UsersOf(ctx, t, each)
+}

@@ -55,7 +55,7 @@ const localSettings = `name listen admin-listen data dev dev-key public-url orig
 	audience tenant tenant-claim user-claim user-permissions grant service-account scope-prefix audience-claim issuer-alias default-policy
 	store-names page-url page-scope page-parameter directory-on agent-client-id agent-downloads trusted-proxy proxy-protocol
 	ldap-user-attribute ldap-people-filter ldap-groups-filter ldap-teams ldap-ignore-referrals ldap-tenant ldap-interval drain-timeout drain-delay
-	handover-timeout`
+	handover-timeout token-strict`
 
 func TestEverySettingDeclaresItsOutsideSystem(t *testing.T) {
 	declared := strings.Fields(localSettings + " " + clusterSettings)

@@ -1,10 +1,15 @@
 package serve
 
 import (
+	"crypto"
+	"crypto/ed25519"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +17,8 @@ import (
 	"github.com/coder/websocket"
 
 	"rollcall/client"
+	"rollcall/cmd/settings"
+	"rollcall/gateway/auth"
 	"rollcall/internal/ownkeys"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -123,6 +130,42 @@ func TestOwnUsersAreReadByTheirClaims(t *testing.T) {
 		for _, answer := range []string{native, graph, fmt.Sprint(read, err)} {
 			if !strings.Contains(answer, "Available") {
 				t.Errorf("%v is online, but read as %s", user, answer)
+			}
+		}
+	}
+}
+
+// The tokens have the claims that each service documents, and are signed with a key of the test.
+func TestRecipesOfSignInServicesAdmitUsersAndNoVisitors(t *testing.T) {
+	page, err := os.ReadFile("../../docs/own-users.md")
+	testkit.Must(t, err)
+	recipes := regexp.MustCompile("(?s)```yaml\n(issuer: .*?)```").FindAllSubmatch(page, -1)
+	tokens := [][2]string{
+		{`"aud":"authenticated","role":"authenticated","session_id":"s","is_anonymous":false`, `"aud":"authenticated","role":"authenticated","is_anonymous":true`},
+		{`"aud":"example","user_id":"u","auth_time":1,"firebase":{"sign_in_provider":"password"}`, `"aud":"example","user_id":"u","firebase":{"sign_in_provider":"anonymous"}`},
+		{`"azp":"example","sid":"s","o":{"id":"org_1"},"sts":"active"`, `"azp":"example","sid":"s","o":{"id":"org_1"},"sts":"pending"`},
+	}
+	if len(recipes) != len(tokens) {
+		t.Fatalf("the page has %d recipes", len(recipes))
+	}
+	public, private, err := ed25519.GenerateKey(nil)
+	testkit.Must(t, err)
+	for i, recipe := range recipes {
+		file := filepath.Join(t.TempDir(), "rollcall.yaml")
+		testkit.Must(t, os.WriteFile(file, regexp.MustCompile("<[^>]+>").ReplaceAll(recipe[1], []byte("example")), 0o600))
+		s := load(settings.Input{Flags: map[string]any{settings.FileFlag: file}})
+		testkit.Must(t, s.Verify(t.Context()))
+		trust, err := s.trust()
+		testkit.Must(t, err)
+		trust.Keys, trust.Issuers, trust.KeyFile = map[string][]crypto.PublicKey{s.Issuer[0]: {public}}, nil, ""
+		verifier, err := auth.New(t.Context(), trust)
+		testkit.Must(t, err)
+		for visitor, claims := range tokens[i] {
+			now, encode := time.Now().Unix(), base64.RawURLEncoding.EncodeToString
+			text := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":%q,"sub":"u","iat":%d,"exp":%d,%s}`, s.Issuer[0], now, now+60, claims))
+			id, err := verifier.Verify(t.Context(), text+"."+encode(ed25519.Sign(private, []byte(text))))
+			if admitted := err == nil && id.Scopes.Has(auth.PresenceReadAll|auth.PresenceReadWrite); admitted != (visitor == 0) {
+				t.Errorf("%s: %s is admitted: %t, %v", s.Issuer[0], claims, admitted, err)
 			}
 		}
 	}

@@ -123,6 +123,8 @@ func (t *token) describeUser() string {
 		return "none: the application acts for itself"
 	case t.id.Tenant == noTenant:
 		return t.claims.show(t.userClaim())
+	case t.id.Remark != "":
+		return t.claims.show(t.userClaim()) + ": " + t.id.User.MRI + "; " + t.id.Remark
 	case t.id.Grant != nil:
 		return t.claims.show(t.userClaim()) + ": " + t.id.User.MRI + "; " + t.claims.show(grantClaim)
 	}

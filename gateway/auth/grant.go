@@ -25,6 +25,9 @@ const (
 	maxGrantRooms  = 200
 )
 
+// wideScopes are the permissions by which a user sees the whole tenant.
+const wideScopes = PresenceReadAll | DirectoryRead
+
 // maxCachedGrant is the size of the largest token with a grant that is cached, in bytes. It bounds the cache's memory.
 const maxCachedGrant = 2 << 10
 
@@ -43,14 +46,16 @@ func (t *token) checkUserAndGrant() error {
 //
 // Older nodes ignore the claim. So a token that has it must lack the permissions by which they would show everybody.
 func (t *token) readGrant() error {
-	const wide = PresenceReadAll | DirectoryRead
-	switch {
+	switch t.id.Remark = t.misplacedGrant(); {
+	case !t.hasGrant() && t.impliesGrant():
+		t.id.Grant, t.id.Scopes = &grant.Grant{Holder: t.id.User}, t.id.Scopes|PresenceRead
+		return nil
 	case !t.hasGrant():
 		return nil
 	case t.id.Application:
 		return errors.New("an application's token has the claim sees, which is only for users")
-	case t.id.Scopes.Any(wide):
-		return fmt.Errorf("the token has the claim sees, and also %s from its scopes or the node's settings: want only one of the two", t.id.Scopes&wide)
+	case t.id.Scopes.Any(wideScopes):
+		return fmt.Errorf("the token has the claim sees, and also %s from its scopes or the node's settings: want only one of the two", t.id.Scopes&wideScopes)
 	}
 	lists, err := t.grantLists()
 	if err != nil {
@@ -65,8 +70,13 @@ func (t *token) readGrant() error {
 	}
 	slices.Sort(g.Users)
 	for _, id := range lists["groups"].entries {
-		if id = strings.ToLower(strings.TrimSpace(id)); id != grant.All {
-			g.Groups = append(g.Groups, id)
+		listed := strings.ToLower(strings.TrimSpace(id))
+		if listed == grant.All {
+			continue
+		}
+		g.Groups = append(g.Groups, listed)
+		if named := directory.NamedGroup(t.id.Tenant, id); named != listed {
+			g.Groups = append(g.Groups, named)
 		}
 	}
 	if lists["groups"].all {

@@ -148,7 +148,7 @@ func (t *token) checkOwnTenant() error {
 // checkOwnPermissions gives the token all that its kind needs, unless it lists its scopes.
 func (t *token) checkOwnPermissions() error {
 	usual, possible := PresenceRead|PresenceReadWrite|PresenceReadAll, delegatedScopes
-	if t.hasGrant() {
+	if t.hasGrant() || t.trusted.config.Own.Strict {
 		usual &^= PresenceReadAll
 	}
 	if t.claims.has(applicationClaim) {

@@ -36,6 +36,7 @@ type Identity struct {
 
 	Grant  *grant.Grant // what the token's claim "sees" allows; nil if the token has none
 	OwnKey *ownkeys.Sum `json:",omitempty"` // the key that has signed an own token; nil for other tokens
+	Remark string       `json:",omitempty"` // names a claim that was probably meant as the grant; may be empty
 
 	verifier *Verifier // resolves mail addresses; set only after UseDirectory
 }
@@ -134,7 +135,7 @@ func tooLarge(raw string) error {
 }
 
 // ErrRevoked is returned for a revoked token. It reuses the code of ErrInvalid, because all clients know that code.
-var ErrRevoked = &Error{ErrInvalid.Code, "An operator has revoked the token."}
+var ErrRevoked = &Error{ErrInvalid.Code, "The token was revoked or withdrawn."}
 
 // Revocations returns the revocation that currently applies to a token, or nil. For an application's token, u has no
 // MRI.
@@ -146,7 +147,7 @@ func (v *Verifier) UseRevocations(find Revocations) { v.revocations.Store(&find)
 // Revoked returns an error that wraps ErrRevoked if the token of id has been revoked or its user is deactivated. Verify
 // calls it for every token; a caller that keeps an Identity must call it again later.
 func (v *Verifier) Revoked(id *Identity) error {
-	if err := cmp.Or(v.keyRevoked(id), v.keyRemoved(id), v.deactivated(id)); err != nil {
+	if err := cmp.Or(v.keyRevoked(id), v.keyRemoved(id), v.strictKey(id), v.deactivated(id)); err != nil {
 		return err
 	}
 	find := v.revocations.Load()

@@ -17,6 +17,7 @@ import (
 	"rollcall/gateway/usage"
 	"rollcall/internal/base/parse"
 	"rollcall/internal/clusterdata"
+	"rollcall/internal/replicated/revocation"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -65,6 +66,9 @@ func withTenant(id *auth.Identity, err error) (*auth.Identity, error) {
 	return id, err
 }
 
+// errSuspended has the word by which the SDKs know that a later token may work.
+var errSuspended = &auth.Error{Code: auth.ErrRevoked.Code, Text: "The tenant is suspended, and its tokens are revoked until it is resumed."}
+
 func (f *Front) identify(ctx context.Context, raw, tenant string) (*auth.Identity, error) {
 	if err := clusterdata.Of(f.Actors).Table.Await(ctx); err != nil { // the node cannot know whether the token is valid
 		return nil, err
@@ -76,10 +80,16 @@ func (f *Front) identify(ctx context.Context, raw, tenant string) (*auth.Identit
 		}
 		err = f.Verifier.Revoked(&id) // an operator may have revoked the key in this tenant
 	}
+	if err == nil && clusterdata.Of(f.Actors).Revocations.Suspension(id.Tenant) != nil && (!id.Application || !revocation.IgnoresSuspension(ctx)) {
+		err = errSuspended
+	}
 	if err != nil {
 		f.metrics.tokens.WithLabelValues(Refusal(err).Code).Inc()
 		f.refuseToken(err)
 		return nil, err
+	}
+	if id.Remark != "" {
+		f.refused.Warn("clients", "a token has no grant", "cause", id.Remark)
 	}
 	usage.From(ctx).Identify(&id)
 	if !id.IsPersonalKey() { // skip personal keys: with one per user, they would fill the set of seen applications

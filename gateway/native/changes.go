@@ -50,7 +50,14 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", feedType)
 		return
 	}
-	slot, greeted, ok := a.admit(w, r)
+	lines.follow(&f)
+	a.serveLines(lines, r, id, func(ctx context.Context) error { return a.feed.Follow(ctx, f) })
+}
+
+// serveLines calls write, which writes lines, as a connection that ends with its token and with the node. It then ends the
+// response with the cause.
+func (a *API) serveLines(lines *lines, r *http.Request, id *auth.Identity, write func(context.Context) error) {
+	slot, greeted, ok := a.admit(lines.w, r)
 	if !ok {
 		return
 	}
@@ -67,9 +74,7 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	right.live(id)
 	defer right.end()
 	lines.meter.Open() // closed when the request ends
-	lines.follow(&f)
-	err = a.feed.Follow(ctx, f)
-	switch {
+	switch err := write(ctx); {
 	case lines.err != nil:
 	case ctx.Err() != nil && !errors.Is(context.Cause(ctx), ctx.Err()): // the token expired or was revoked, or an operator closed the feed
 		lines.begin()
@@ -81,7 +86,7 @@ func (a *API) serveChanges(w http.ResponseWriter, r *http.Request) {
 	case lines.begun:
 		lines.last(a.feedError(err))
 	default:
-		front.WriteError(w, a.feedError(err))
+		front.WriteError(lines.w, a.feedError(err))
 	}
 }
 

@@ -57,7 +57,7 @@ func (s *stream) send(build func(b []byte) []byte) {
 func (s *stream) Welcome(a actors.Attached) {
 	s.queue(func(b []byte) []byte {
 		w := newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User))
-		w.WatchRate, w.Unstored = watchRate.Count, a.UnstoredList
+		w.WatchRate, w.MaxRooms, w.Unstored = watchRate.Count, actors.MaxRooms, a.UnstoredList
 		active, idle := liveness.Intervals(s.api.front.PingAfter, s.api.front.Actors.Policy(s.key.User.Tenant).Grace)
 		w.PingAfterMS, w.IdlePingAfterMS = active.Milliseconds(), idle.Milliseconds()
 		b = s.codec.welcome(b, w)

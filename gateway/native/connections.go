@@ -15,6 +15,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/internal/base/endcause"
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -131,7 +132,7 @@ func (a *API) endIfRevoked(c connection) bool {
 		return false
 	}
 	switch {
-	case a.front.Verifier.Revoked(id) == nil:
+	case a.revocationOf(id) == nil:
 		return false
 	case a.front.Verifier.Deactivated(id):
 		c.endsBecause(endcause.Deactivated)
@@ -141,6 +142,14 @@ func (a *API) endIfRevoked(c connection) bool {
 	a.noteRevoked(c, id)
 	c.expel(messages.CloseToken, auth.ErrRevoked.Code)
 	return true
+}
+
+// revocationOf returns an error if a token is revoked, or its tenant suspended.
+func (a *API) revocationOf(id *auth.Identity) error {
+	if clusterdata.Of(a.front.Actors).Revocations.Suspension(id.Tenant) != nil {
+		return auth.ErrRevoked
+	}
+	return a.front.Verifier.Revoked(id)
 }
 
 // revokedFor is how long TakeRevoked can find a connection after it was closed.

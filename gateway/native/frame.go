@@ -132,6 +132,7 @@ type welcome struct {
 	Time       uint64 `json:"time"`
 
 	// These are only for a WebSocket.
+	MaxRooms        int   `json:"maxRooms,omitempty"`
 	Unstored        bool  `json:"unstoredList,omitempty"`
 	PingAfterMS     int64 `json:"pingAfterMs,omitempty"`
 	IdlePingAfterMS int64 `json:"idlePingAfterMs,omitempty"`

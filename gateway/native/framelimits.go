@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"rollcall/actors"
 	"rollcall/gateway/front"
 	"rollcall/gateway/wsconn"
 	"rollcall/limit"
@@ -33,6 +34,7 @@ type frameLimits struct {
 	frames, acks limit.Bucket
 	watches      limit.Bucket
 	controls     limit.Bucket
+	entered      int // the enterRoom frames that were exempt from the rates
 	badFrames    violations
 	overRate     violations
 }
@@ -49,6 +51,10 @@ func (v *violations) add(now time.Time) int {
 // admit counts a frame against the rate limits. Over the limit, it returns an error for the client, or a CloseError if
 // that has happened too often.
 func (l *frameLimits) admit(kind string, now time.Time) error {
+	if kind == typeEnterRoom && l.entered < actors.MaxRooms { // so that a reconnect restores all rooms within the grace period
+		l.entered++
+		return nil
+	}
 	switch kind {
 	case typeAck:
 		if ok, _ := l.acks.Take(now, ackRate); ok {

@@ -10,6 +10,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/internal/base/parse"
+	"rollcall/internal/directory"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -42,7 +43,7 @@ func (a *API) groupRequests(id *auth.Identity, q url.Values) (all []actors.Group
 	}
 	all = make([]actors.GroupRequest, len(groups))
 	for i, group := range groups {
-		f.Watch, f.Group = group, group
+		f.Watch, f.Group = group, directory.NamedGroup(id.Tenant, group)
 		if all[i], err = f.request(); err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
+	"rollcall/internal/directory"
 	"rollcall/internal/directory/groupcount"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -70,7 +71,7 @@ func mayReadGroup(id *auth.Identity, group string) error {
 	switch {
 	case id.Grant == nil:
 		return front.MayReadDirectory(id)
-	case !id.Grant.SeesGroup(group):
+	case !id.Grant.SeesGroup(directory.NamedGroup(id.Tenant, group)):
 		return errGroupNotGranted
 	}
 	return nil
@@ -89,6 +90,7 @@ func (s *stream) watchGroup(f *frame) error {
 	if err := mayReadGroup(id, f.Group); err != nil {
 		return err
 	}
+	f.Group = directory.NamedGroup(id.Tenant, f.Group)
 	r, err := f.request()
 	if err != nil {
 		return err

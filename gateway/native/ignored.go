@@ -23,6 +23,7 @@ var routeReads = map[string][]string{
 	"GET /v1/presence":    {"user...", "times"},
 	"POST /v1/presence":   {"times", warnings.Body},
 	"GET /v1/room":        {"name"},
+	"GET /v1/rooms":       {"client", "prefix", "follow"},
 	"POST /v1/ids":        {warnings.Body},
 	"PUT /v1/me/settings": {warnings.Body},
 	"PUT /v1/me/profile":  {warnings.Body},
@@ -33,6 +34,8 @@ var routeReads = map[string][]string{
 	"GET /v1/people":              {"q", "group", "cursor", "limit", "user..."},
 	"GET /v1/people/{user}/photo": {"v"},
 	"GET /v1/groups":              {"q", "cursor", "limit"},
+	"PUT /v1/groups/{id}":         {warnings.Body},
+	"PATCH /v1/groups/{id}":       {warnings.Body},
 	"GET /v1/groups/{id}/members": {"q", "cursor", "limit"},
 
 	"PUT /v1/me/working-hours": {warnings.Body},

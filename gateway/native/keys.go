@@ -83,6 +83,9 @@ func (a *meRoutes) serveNewKey(w http.ResponseWriter, r *http.Request) {
 // readKeySpec reads the request for a new key. The key gets no permission that the caller's token lacks.
 func (a *meRoutes) readKeySpec(w http.ResponseWriter, r *http.Request) (spec apikey.Spec, err error) {
 	id, err := a.keyOwner(r, auth.PresenceReadWrite)
+	if err == nil {
+		err = a.front.Verifier.MayOutlive(id)
+	}
 	if err != nil {
 		return spec, err
 	}

@@ -304,7 +304,7 @@ func (r *directoryRequest) findGroup(id string) (g directory.Group, err error) {
 	if err := r.admit(id); err != nil {
 		return g, err
 	}
-	g, ok := r.directory.Group(strings.ToLower(strings.TrimSpace(id)))
+	g, ok := r.directory.Group(directory.NamedGroup(r.id.Tenant, id))
 	if !ok {
 		err = front.ErrNotFound.With(fmt.Sprintf("the directory has no group with the id %.64q", id))
 	}

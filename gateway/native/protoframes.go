@@ -93,7 +93,7 @@ func (protoCodec) welcome(b []byte, w *welcome) []byte {
 	return appendFrame(b, &messages.ServerFrame{Time: w.Time, Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 		Endpoint: w.Endpoint, Session: w.Session, Url: w.URL, Resumed: w.Resumed, User: w.User, UserName: w.UserName,
 		PingMs: w.PingMS, MaxMessage: uint32(w.MaxMessage), Watching: uint32(w.Watching), LazyAcks: w.LazyAcks,
-		UnstoredList: w.Unstored, PingAfterMs: w.PingAfterMS, IdlePingAfterMs: w.IdlePingAfterMS,
+		UnstoredList: w.Unstored, MaxRooms: uint32(w.MaxRooms), PingAfterMs: w.PingAfterMS, IdlePingAfterMs: w.IdlePingAfterMS,
 	}}})
 }
 

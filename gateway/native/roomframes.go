@@ -37,11 +37,12 @@ func (jsonCodec) room(f *actors.RoomFrame) []byte {
 		Error    *front.ErrorBody `json:"error,omitempty"`
 		Complete bool             `json:"complete,omitempty"`
 		GraceMS  int64            `json:"graceMs,omitempty"`
+		Partial  bool             `json:"partial,omitempty"`
 		Total    *int             `json:"total,omitempty"`
 		Members  []roomMemberJSON `json:"members,omitempty"`
 		Left     []string         `json:"left,omitempty"`
 		Typing   []roomMemberJSON `json:"typing,omitempty"`
-	}{"room", f.Room, nil, f.Complete, f.Grace.Milliseconds(), &f.Total, convert(f.Members, memberJSON), f.Left, convert(f.Typing, memberJSON)}
+	}{"room", f.Room, nil, f.Complete, f.Grace.Milliseconds(), f.Partial, &f.Total, convert(f.Members, memberJSON), f.Left, convert(f.Typing, memberJSON)}
 	if f.Err != nil {
 		frame.Error, frame.Total = new(front.Body(front.Refusal(f.Err))), nil
 	}
@@ -64,7 +65,7 @@ func (protoCodec) room(f *actors.RoomFrame) []byte {
 		return made
 	}
 	view := &messages.RoomView{
-		Room: f.Room, Complete: f.Complete, GraceMs: f.Grace.Milliseconds(), Total: uint32(f.Total),
+		Room: f.Room, Complete: f.Complete, GraceMs: f.Grace.Milliseconds(), Partial: f.Partial, Total: uint32(f.Total),
 		Members: convert(f.Members, memberProto), Left: f.Left, Typing: convert(f.Typing, memberProto),
 	}
 	if f.Err != nil {
@@ -76,7 +77,11 @@ func (protoCodec) room(f *actors.RoomFrame) []byte {
 }
 
 func (f *frame) setEnterRoom(m *messages.EnterRoom) {
-	f.Type, f.roomFields = typeEnterRoom, roomFields{m.GetRoom(), json.RawMessage(m.GetData()), m.GetTyping(), m.GetListen(), m.GetGrant()}
+	f.Type = typeEnterRoom
+	f.roomFields = roomFields{Room: m.GetRoom(), Data: json.RawMessage(m.GetData()), Typing: m.GetTyping(), Listen: m.GetListen(), Grant: m.GetGrant()}
+	if m != nil {
+		f.DataAgeMS = m.DataAgeMs
+	}
 	if m != nil && m.Size != nil {
 		f.Size = new(int(m.GetSize()))
 	}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"net/http"
+	"errors"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -13,6 +13,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
+	"rollcall/gateway/wsconn"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -20,13 +21,17 @@ import (
 // defaultRoomSize is the number of members that are listed for a client that names none.
 const defaultRoomSize = 50
 
+// maxDataAge is the age at which a member's data gets no older.
+const maxDataAge = 366 * 24 * time.Hour
+
 // roomFields are the fields of the frames enterRoom and leaveRoom, except for the size, which they share with watchGroup.
 type roomFields struct {
-	Room   string          `json:"room"`
-	Data   json.RawMessage `json:"data" lenient:"opaque"`
-	Typing bool            `json:"typing"`
-	Listen bool            `json:"listen"`
-	Grant  string          `json:"grant"`
+	Room      string          `json:"room"`
+	Data      json.RawMessage `json:"data" lenient:"opaque"`
+	DataAgeMS *int64          `json:"dataAgeMs"`
+	Typing    bool            `json:"typing"`
+	Listen    bool            `json:"listen"`
+	Grant     string          `json:"grant"`
 }
 
 func (s *stream) enterRoom(f *frame) error {
@@ -38,6 +43,9 @@ func (s *stream) enterRoom(f *frame) error {
 		return messages.ErrForbidden.With("only a user's token with Presence.ReadWrite can be a member of a room: set listen")
 	}
 	r := actors.RoomRequest{Room: f.Room, Size: f.sizeOr(defaultRoomSize), Typing: f.Typing, Listen: f.Listen}
+	if f.DataAgeMS != nil {
+		r.DataAge = new(time.Duration(min(max(*f.DataAgeMS, 0), maxDataAge.Milliseconds())) * time.Millisecond)
+	}
 	var err error
 	if r.Data, err = compactData(f.Data); err != nil {
 		return err
@@ -137,35 +145,17 @@ func (a *absence) AbsentUntil() time.Time {
 	return time.Time{}
 }
 
-// roomReadTimeout is how long a read waits for a room's actor and its members' owners.
-const roomReadTimeout = 5 * time.Second
+// navigationGrace is how long the entries of a page that the browser has left wait for it, since it may only be reloading.
+const navigationGrace = 5 * time.Second
 
-// serveRoom tells an application who is in a room.
-func (a *API) serveRoom(w http.ResponseWriter, r *http.Request) {
-	id, err := a.front.Authenticate(r)
-	switch {
-	case err != nil:
-	case !id.Application:
-		err = messages.ErrForbidden.With("this request needs an application's token: a user sends enterRoom with listen")
+// closeRooms lets the entries of a closed connection wait for as long as its client may take to return.
+func (s *stream) closeRooms(why error) {
+	switch end, _ := errors.AsType[*wsconn.CloseError](why); {
+	case end != nil && end.ByPeer && end.Code == wsconn.CodeGoingAway:
+		s.rooms.CloseWithin(navigationGrace)
+	case s.api.revocationOf(s.lease.identity()) != nil:
+		s.rooms.CloseWithin(actors.RoomTokenGrace)
 	default:
-		if err = readsOthers(id); err == nil {
-			err = a.front.TakeQuery(id)
-		}
+		s.rooms.Close()
 	}
-	if err != nil {
-		front.WriteError(w, err)
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), roomReadTimeout)
-	defer cancel()
-	got, err := a.front.Actors.ReadRoom(ctx, id.Tenant, r.URL.Query().Get("name"))
-	if err != nil {
-		front.WriteError(w, a.front.Actor(err))
-		return
-	}
-	front.WriteJSON(w, http.StatusOK, struct {
-		Total   int              `json:"total"`
-		Members []roomMemberJSON `json:"members"`
-		Typing  []roomMemberJSON `json:"typing"`
-	}{len(got.Members), convert(got.Members, memberJSON), convert(got.Typing, memberJSON)})
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 )
 
 func (c *client) askRoom(fields map[string]any) message {
@@ -16,9 +15,8 @@ func (c *client) askRoom(fields map[string]any) message {
 
 func crossRooms(t *testing.T, n *clocked) {
 	c := connect(t, n.Node, "bob", "e")
-	for i := range 33 {
-		n.ahead(time.Second / 10)
-		if m := c.askRoom(map[string]any{"room": fmt.Sprint(i)}); (m.Code == "subscription_limit") != (i == 32) {
+	for i := range 129 {
+		if m := c.askRoom(map[string]any{"room": fmt.Sprint(i)}); (m.Code == "subscription_limit") != (i == 128) {
 			t.Fatalf("room %d: %+v", i+1, m)
 		}
 	}

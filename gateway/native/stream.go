@@ -109,7 +109,7 @@ func (s *stream) onEnd(why error) {
 			s.groups.Close()
 		}
 		if s.rooms != nil {
-			s.rooms.Close()
+			s.closeRooms(why)
 		}
 		if s.link != nil {
 			s.link.ClosedBecause(s.causeOr(causeOfClose(why)))
@@ -294,6 +294,9 @@ func (s *stream) watch(f *frame, w order.Write) error {
 func (s *stream) active(f *frame, w order.Write) error {
 	if !f.Asleep && (f.Active == nil || *f.Active) {
 		return s.link.Stamped(w).Active(f.ID)
+	}
+	if f.Asleep && s.AbsentUntil().IsZero() { // the endpoint will say so too, but a room may be entered before that
+		s.SetAbsence(s.api.front.Now().Add(s.api.front.Actors.Policy(s.key.User.Tenant).Grace))
 	}
 	if err := s.link.Sleep(f.Asleep); err != nil {
 		return err

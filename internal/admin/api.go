@@ -105,7 +105,7 @@ func New(c Config) *API {
 	a.health = &healthRoutes{view: a.view, surveyor: a.surveyor, monitor: c.Monitor, directories: f.Directory, verifier: f.Verifier, ready: c.Ready, now: f.Now}
 	a.purger = &purger{surveyor: a.surveyor, store: c.Store, actors: f.Actors, log: f.Log}
 	topics := surveyTopics(local, a.purger, a.health, a.localDiagnosis)
-	topics[metricsTopic] = topic(a.localMetrics)
+	topics[metricsTopic], topics[tenantUsersTopic] = topic(a.localMetrics), topic(a.localTenantUsers)
 	a.surveys = newSurveyServer(a.backups.withTopics(topics), c.Panics)
 	cluster.Handle(f.Actors.Cluster(), a.surveys.serve)
 	return a
@@ -179,9 +179,12 @@ func (a *API) Handler() http.Handler {
 func (a *API) AddTenantRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("GET /v1/company", accepts(companyRoutes{a}.showToClient))
 	mux.HandleFunc("GET /v1/explain", a.explainForClient)
-	mux.HandleFunc("DELETE /v1/users/{user}", accepts(a.eraseForClient))
-	mux.HandleFunc("POST /v1/users/{user}/withdraw", accepts(a.userTokens(a.withdraw), "issuedBefore"))
-	mux.HandleFunc("POST /v1/users/{user}/revoke", accepts(a.userTokens(a.revokeForClient)))
+	mux.HandleFunc("DELETE /v1/users/{user}", despiteSuspension(accepts(a.eraseForClient)))
+	mux.HandleFunc("POST /v1/users/{user}/withdraw", despiteSuspension(accepts(a.userTokens(a.withdraw), "issuedBefore")))
+	mux.HandleFunc("POST /v1/users/{user}/revoke", despiteSuspension(accepts(a.userTokens(a.revokeForClient))))
+	mux.HandleFunc("POST /v1/tenant/suspend", a.tenantLife("tenant suspended", a.suspendTenant))
+	mux.HandleFunc("POST /v1/tenant/resume", a.tenantLife("tenant resumed", a.resumeTenant))
+	mux.HandleFunc("DELETE /v1/tenant", a.tenantLife("tenant erased", a.eraseTenant))
 	mux.Handle("/admin/v1/tenants/", a.policies)
 }
 

@@ -113,6 +113,15 @@ func GroupID(t presence.TenantID, s Source, key string) string {
 	return guid(presence.NameGUID(t, "group\x00"+s.String()+"\x00"+key)).String()
 }
 
+// NamedGroup returns the id of the group that a caller means by text: a GUID, or the key that an application has given the
+// group. It leaves "*" and the empty text as they are.
+func NamedGroup(t presence.TenantID, text string) string {
+	if text = strings.TrimSpace(text); text == "" || text == "*" {
+		return text
+	}
+	return GroupID(t, SCIM, text)
+}
+
 // guid is a group's id in binary form.
 type guid [16]byte
 

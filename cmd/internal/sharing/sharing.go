@@ -26,7 +26,7 @@ var settings = map[Scope][]string{
 		"acme", "acme-email", "acme-directory",
 		"log", "log-level", "log-requests", "otlp-endpoint", "trace-ratio",
 		"dev", "issuer", "audience", "tenant", "tenant-claim", "user-claim", "user-permissions", "grant", "service-account",
-		"scope-prefix", "audience-claim", "issuer-alias", "token-issuer", "token-audience", "default-policy", "store-names",
+		"scope-prefix", "audience-claim", "issuer-alias", "token-issuer", "token-audience", "token-strict", "default-policy", "store-names",
 		"page", "page-url", "page-client-id", "page-issuer", "page-scope", "page-parameter", "directory-on", "agent-client-id",
 		"ldap-url", "ldap-starttls", "ldap-bind-dn", "ldap-base", "ldap-user-attribute", "ldap-people-filter",
 		"ldap-groups-filter", "ldap-teams", "ldap-ignore-referrals", "ldap-tenant", "ldap-interval",

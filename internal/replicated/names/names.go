@@ -16,7 +16,7 @@ import (
 
 // A row's key is the bucket's prefix, the tenant and the user's MRI, which is empty for the tenant itself.
 const (
-	prefix = 'N'
+	Prefix = 'N'
 	mriAt  = replicated.RestAt + len(presence.TenantID{})
 )
 
@@ -26,7 +26,7 @@ type Names struct{ rows *replicated.Section }
 // Load adds the stored rows to the table.
 func Load(table *replicated.Table) (*Names, error) {
 	_, err := table.Add(replicated.Kind{
-		Prefix: prefix, Protocol: replicated.Protocol, Decode: check, PrefixOf: keyOf, Erase: erase,
+		Prefix: Prefix, Protocol: replicated.Protocol, Decode: check, PrefixOf: keyOf, Erase: erase,
 		Large: &replicated.Large{
 			Load: func(rows iter.Seq[*messages.Row]) {
 				for range rows { // the table sums the rows as they pass
@@ -36,17 +36,17 @@ func Load(table *replicated.Table) (*Names, error) {
 			Tidy:              func(*replicated.Batch) {},
 		},
 	})
-	return &Names{table.Section(replicated.SectionOf(prefix, presence.TenantID{}))}, err
+	return &Names{table.Section(replicated.SectionOf(Prefix, presence.TenantID{}))}, err
 }
 
 func keyOf(u presence.UserID) []byte {
 	subject := string(u.Tenant[:]) + u.MRI
-	return append(replicated.BucketPrefix(prefix, presence.TenantID{}, subject), subject...)
+	return append(replicated.BucketPrefix(Prefix, presence.TenantID{}, subject), subject...)
 }
 
 // OwnerOf returns the user whose name a row holds. It reports false for any other row.
 func OwnerOf(r *messages.Row) (presence.UserID, bool) {
-	if len(r.Key) <= mriAt || r.Key[0] != prefix {
+	if len(r.Key) <= mriAt || r.Key[0] != Prefix {
 		return presence.UserID{}, false
 	}
 	return presence.UserID{Tenant: presence.TenantID(r.Key[replicated.RestAt:]), MRI: string(r.Key[mriAt:])}, true
@@ -102,6 +102,17 @@ func (n *Names) Store(ctx context.Context, u presence.UserID, userName, tenantNa
 		for _, r := range rows {
 			tx.Put(r)
 		}
+		return nil
+	})
+}
+
+// ForgetTenant deletes a tenant's own name, as replicated.Section.Write does.
+func (n *Names) ForgetTenant(ctx context.Context, t presence.TenantID) error {
+	if name, err := n.Of(presence.UserID{Tenant: t}); err != nil || name == "" {
+		return err
+	}
+	return n.rows.Write(ctx, func(tx *replicated.Tx) error {
+		tx.Put(&messages.Row{Key: keyOf(presence.UserID{Tenant: t})})
 		return nil
 	})
 }

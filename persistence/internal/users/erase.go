@@ -151,3 +151,24 @@ func (t *Table) Erasures(ctx context.Context, shards *shard.Set, each func(prese
 		}))
 	})
 }
+
+// UsersOf calls each with the owner of every key of a tenant. It needs one seek for each shard and kind.
+func (t *Table) UsersOf(ctx context.Context, tenant presence.TenantID, each func(presence.UserID) error) error {
+	return t.reader.View(func(txn *badger.Txn) error {
+		it := kv.Iterate(txn, nil)
+		defer it.Close()
+		for _, k := range kv.UserKinds {
+			for number := uint16(0); number < shard.Count && ctx.Err() == nil; number++ {
+				prefix := append(kv.ShardPrefix(k, number), tenant[:]...)
+				for it.Seek(prefix); it.ValidForPrefix(prefix); it.Next() {
+					if key := it.Item().Key(); kv.CheckKey(key) != nil {
+						continue
+					} else if err := each(kv.OwnerID(kv.OwnerIn(key))); err != nil {
+						return err
+					}
+				}
+			}
+		}
+		return ctx.Err()
+	})
+}

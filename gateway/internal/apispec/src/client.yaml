@@ -69,6 +69,22 @@ paths:
       responses:
         "200": {description: All members., content: {application/json: {schema: {$ref: "#/components/schemas/Room"}}}}
         default: *error
+  /v1/rooms:
+    get:
+      operationId: listRooms
+      tags: [presence]
+      summary: List the occupied rooms of the application's tenant, or follow who enters and leaves them.
+      parameters:
+        - {name: prefix, in: query, description: Only the rooms whose names begin so., schema: {type: string}}
+        - {name: follow, in: query, description: "List the members instead, and keep the answer open for further events.", schema: {type: boolean}}
+        - {name: client, in: query, description: "The program's name and version, for the operator.", schema: {type: string}}
+      responses:
+        "200":
+          description: The rooms. With follow, one JSON object on each line, described by x-lines; an empty line keeps the connection alive.
+          content:
+            application/json: {schema: {$ref: "#/components/schemas/RoomList"}}
+            application/x-ndjson: {schema: {type: string}, x-lines: {$ref: "#/components/schemas/RoomLine"}}
+        default: *error
   /v1/explain:
     get:
       operationId: explain
@@ -370,6 +386,28 @@ paths:
       summary: Refuse all of a user's tokens, until an operator lifts that.
       parameters: [*pathUser, *sentAt]
       responses: *userTokens
+  /v1/tenant/suspend:
+    post:
+      operationId: suspendTenant
+      tags: [tenant]
+      summary: Refuse all tokens and keys of the application's tenant, and close its connections.
+      parameters: [*sentAt]
+      responses: &tenantLife
+        "200": {description: The tenant's state., content: {application/json: {schema: {$ref: "#/components/schemas/TenantLifeReport"}}}}
+        default: *error
+  /v1/tenant/resume:
+    post:
+      operationId: resumeTenant
+      tags: [tenant]
+      summary: End the tenant's suspension.
+      parameters: [*sentAt]
+      responses: *tenantLife
+  /v1/tenant:
+    delete:
+      operationId: eraseTenant
+      tags: [tenant]
+      summary: Suspend the tenant, and erase its users and groups. Repeat the request while the answer has more.
+      responses: *tenantLife
   /admin/v1/tenants/{tenant}/policy:
     get:
       operationId: getPolicy

@@ -337,6 +337,7 @@ components:
         room: &roomName {type: string, minLength: 1, maxLength: 128}
         size: {type: integer, minimum: 0, maximum: 200, description: The number of members to list. The default is 50.}
         data: &roomData {description: Any JSON value of at most 256 bytes. The member's client chooses it.}
+        dataAgeMs: {<<: *long, description: "The time since the data was set or removed. Without it, other data counts as new."}
         typing: {type: boolean, description: Ends 5 to 6 s after the last frame that has it.}
         listen: {type: boolean, description: Watch without being a member.}
         grant: {type: string, description: Another token of the same user that allows the room.}
@@ -453,6 +454,7 @@ components:
       type: object
       required: [type, endpoint, session, url, resumed, watching, user, pingMs, maxMessage, time]
       properties: {type: {type: string, enum: [welcome]}, <<: *welcome, ignored: *ignored,
+        maxRooms: {type: integer, description: The number of rooms that the connection can be in. So many enterRoom frames do not count against any rate.},
         watchRate: {type: integer, description: The number of watch frames a second that do not count against the rate of frames.},
         unstoredList: {type: boolean, description: The session's watch list began empty and is not stored.},
         pingAfterMs: {<<: *long, description: The silence after which the client should ping.},
@@ -482,6 +484,7 @@ components:
         error: {type: object, required: [code, message], properties: *refusal}
         complete: {type: boolean, description: The frame replaces the view.}
         graceMs: {<<: *long, description: With complete. How long a member may take to reconnect.}
+        partial: &partial {type: boolean, description: "Members may be missing, because their node was just lost."}
         total: {type: integer, description: "The number of members, also outside the window."}
         members: {type: array, items: &roomMember {$ref: "#/components/schemas/RoomMember"}, description: The members that are new in the window or have changed.}
         left: {<<: *strings, description: The users who are no longer in the window.}
@@ -498,7 +501,22 @@ components:
     Room:
       type: object
       required: [total, members, typing]
-      properties: {total: {type: integer}, members: {type: array, items: *roomMember}, typing: {type: array, items: *roomMember}}
+      properties: {total: {type: integer}, members: {type: array, items: *roomMember}, typing: {type: array, items: *roomMember}, partial: *partial}
+    RoomList:
+      type: object
+      required: [rooms]
+      properties:
+        rooms: {type: array, description: Sorted by name., items: {type: object, required: [name, total], properties: {name: *roomName, total: {type: integer}}}}
+        partial: *partial
+    RoomLine:
+      type: object
+      description: A line of a stream of rooms. It has either type or error, which ends the stream.
+      properties:
+        type: {type: string, enum: [enter, leave, ready], description: ready follows those who were there at the start. It is repeated when partial changes.}
+        room: *roomName
+        member: *roomMember
+        partial: *partial
+        error: {type: object, required: [code, message], properties: *refusal}
     DoneFrame:
       type: object
       description: The request with this id is carried out.

@@ -61,9 +61,35 @@ paths:
       operationId: getGroup
       tags: [directory]
       summary: Read one group.
-      parameters: [&id {name: id, in: path, required: true, schema: {type: string}}]
-      responses:
+      parameters: [&id {name: id, in: path, required: true, description: "The group's GUID, or the application's own key for it.", schema: {type: string}}]
+      responses: &group
         "200": {description: The group., content: {application/json: {schema: {$ref: "#/components/schemas/Group"}}}}
+        default: *error
+    put:
+      operationId: setGroup
+      tags: [directory]
+      summary: Create a group or replace its members. It needs Directory.ReadWrite.All.
+      parameters: [*id]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: object, required: [members], properties: {name: &groupName {type: string, description: The default is the key.}, members: &members {type: array, items: {type: string}}}}}}
+      responses: *group
+    patch:
+      operationId: changeGroup
+      tags: [directory]
+      summary: Add and remove members of a group, which is created if necessary.
+      parameters: [*id]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: object, properties: {name: *groupName, add: *members, remove: *members}}}}
+      responses: *group
+    delete:
+      operationId: deleteGroup
+      tags: [directory]
+      summary: Delete a group. Its members stay in the directory.
+      parameters: [*id]
+      responses:
+        "204": {description: The group is gone.}
         default: *error
   /v1/groups/{id}/members:
     get:

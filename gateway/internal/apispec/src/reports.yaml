@@ -33,6 +33,14 @@ components:
         found: {type: boolean, description: Something was stored of the user.}
         warnings: &strings {type: array, items: *string}
 
+    TenantLifeReport:
+      type: object
+      required: [tenant, suspended]
+      properties:
+        tenant: *string
+        suspended: {type: boolean}
+        erased: {type: integer, description: The number of users whom this request has erased.}
+        more: {type: boolean, description: The erasure is not finished. Repeat the request.}
     UserTokensReport:
       type: object
       required: [user]

@@ -1,0 +1,45 @@
+package revocation
+
+import (
+	"context"
+	"time"
+
+	"rollcall/messages"
+	"rollcall/presence"
+)
+
+// A tenant's suspension is a revocation of the application AllCallers. So it is stored, restored, listed and lifted like any
+// other. Unlike those, it deletes no key and no subscription, and ends no session of the page.
+
+// AllCallers is the application of the revocation that suspends a tenant.
+const AllCallers = "*"
+
+// SuspensionProtocol is the first version of the protocol between nodes that obeys a suspension.
+const SuspensionProtocol = 11
+
+// Suspension returns the revocation by which a tenant is suspended, or nil.
+func (v *Revocations) Suspension(t presence.TenantID) *messages.Revocation {
+	if v.rows.Len() == 0 {
+		return nil
+	}
+	r := Of(v.rows.Get(keyOf(&messages.Revocation{Tenant: t[:], Application: AllCallers})))
+	if r == nil || !r.InForce(v.now()) || r.IssuedBefore != 0 {
+		return nil
+	}
+	return r
+}
+
+// NewSuspension returns a revocation that suspends a tenant.
+func NewSuspension(t presence.TenantID, now time.Time, reason string) *messages.Revocation {
+	return &messages.Revocation{Tenant: t[:], Application: AllCallers, From: now.UnixMilli(), Reason: reason}
+}
+
+type despiteSuspension struct{}
+
+// DespiteSuspension marks the context of a request that an application may make while its tenant is suspended.
+func DespiteSuspension(ctx context.Context) context.Context {
+	return context.WithValue(ctx, despiteSuspension{}, true)
+}
+
+// IgnoresSuspension reports whether ctx is a result of DespiteSuspension.
+func IgnoresSuspension(ctx context.Context) bool { return ctx.Value(despiteSuspension{}) != nil }
