@@ -327,6 +327,7 @@ func (a *API) RenewToken(ctx context.Context) error {
 }
 
 func (a *API) dropToken() {
+	a.tokens.refuse()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.renewAt = time.Time{}

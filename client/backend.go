@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"rollcall/messages"
 )
@@ -33,6 +34,12 @@ func (a *API) Withdraw(ctx context.Context, user string) error {
 	return a.refuseTokens(ctx, user, "withdraw")
 }
 
+// WithdrawBefore is like [API.Withdraw] for a backend whose clock may differ from the nodes', or that dates its tokens back.
+// issuedBefore is the iat that a token would get now.
+func (a *API) WithdrawBefore(ctx context.Context, user string, issuedBefore time.Time) error {
+	return a.refuseTokens(ctx, user, "withdraw?issuedBefore="+issuedBefore.UTC().Format(time.RFC3339Nano))
+}
+
 // Revoke is like [API.Withdraw], but later tokens are refused too, until an operator lifts the revocation.
 func (a *API) Revoke(ctx context.Context, user string) error {
 	return a.refuseTokens(ctx, user, "revoke")
@@ -49,4 +56,33 @@ func (a *API) refuseTokens(ctx context.Context, user, action string) error {
 		a.cfg.warnOfUnknown([]string{user})
 	}
 	return err
+}
+
+// SetGroup creates a group or replaces its members. key is the program's own name for it, by which grants and watches name
+// it.
+func (a *API) SetGroup(ctx context.Context, key string, members ...string) error {
+	body := struct {
+		Members []string `json:"members"`
+	}{append([]string{}, members...)}
+	return a.call(ctx, request{method: http.MethodPut, path: "/v1/groups/" + url.PathEscape(key), body: body}, nil)
+}
+
+// SuspendTenant makes the nodes refuse all tokens and keys of the tenant until [API.ResumeTenant], and close its connections.
+func (a *API) SuspendTenant(ctx context.Context) error {
+	return a.call(ctx, request{method: http.MethodPost, path: "/v1/tenant/suspend"}, nil)
+}
+
+// ResumeTenant undoes [API.SuspendTenant].
+func (a *API) ResumeTenant(ctx context.Context) error {
+	return a.call(ctx, request{method: http.MethodPost, path: "/v1/tenant/resume"}, nil)
+}
+
+// EraseTenant suspends the tenant, and erases all its users and groups. After an error, call it again to go on.
+func (a *API) EraseTenant(ctx context.Context) error {
+	for {
+		var answer struct{ More bool }
+		if err := a.call(ctx, request{method: http.MethodDelete, path: "/v1/tenant"}, &answer); err != nil || !answer.More {
+			return err
+		}
+	}
 }

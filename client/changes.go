@@ -174,36 +174,53 @@ func (r *feedReader) open(ctx context.Context, to *gateway, token string) (io.Re
 	return r.api.send(ctx, to, token, request{method: http.MethodGet, path: path})
 }
 
-// read processes the lines of one response. It ignores a truncated last line.
+// read processes the lines of one response.
 func (r *feedReader) read(ctx context.Context, to *gateway, token string) error {
+	err := readLines(ctx, to, func(ctx context.Context) (io.ReadCloser, error) { return r.open(ctx, to, token) }, func(line []byte) (bool, error) {
+		err := r.take(line)
+		if err == nil {
+			r.lines++
+		}
+		return !r.stopped, err
+	})
+	if errors.Is(err, errEndOfLines) && !r.live {
+		return nil
+	}
+	return err
+}
+
+// readLines passes the lines of a response to take, until that fails or wants no more. It ignores a truncated last line.
+func readLines(ctx context.Context, to *gateway, open func(context.Context) (io.ReadCloser, error), take func([]byte) (more bool, err error)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	silence := time.AfterFunc(stepTimeout, func() { cancel(ErrSilent) })
 	defer silence.Stop()
-	body, err := r.open(ctx, to, token)
+	body, err := open(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	for lines := bufio.NewReaderSize(body, maxLine); !r.stopped && ctx.Err() == nil; {
+	for lines := bufio.NewReaderSize(body, maxLine); ctx.Err() == nil; {
 		silence.Reset(feedSilence)
 		line, err := lines.ReadSlice('\n')
 		silence.Stop() // time spent in the caller's loop body is not silence
 		switch {
-		case errors.Is(err, io.EOF) && !r.live:
-			return nil
+		case errors.Is(err, io.EOF):
+			return unreached(to.server, errEndOfLines)
 		case errors.Is(err, bufio.ErrBufferFull):
 			return fmt.Errorf("%w: a line of more than %d bytes", ErrProtocol, maxLine)
 		case err != nil:
 			return unreached(to.server, cmp.Or(context.Cause(ctx), err))
 		}
-		if err := r.take(line); err != nil {
+		if more, err := take(line); err != nil || !more {
 			return err
 		}
-		r.lines++
 	}
 	return context.Cause(ctx)
 }
+
+// errEndOfLines is the regular end of a response.
+var errEndOfLines = errors.New("the response has ended")
 
 // maxLine is the maximum length of a line of the feed in bytes. Real lines are much shorter.
 const maxLine = 128 << 10

@@ -125,7 +125,7 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 		o.Type, o.jsonWatchGroup = "unwatchGroup", &jsonWatchGroup{Watch: x.UnwatchGroup.Watch}
 	case *messages.ClientFrame_EnterRoom:
 		r := x.EnterRoom
-		return json.Marshal(jsonRoomRequest{"enterRoom", f.Id, r.Room, r.Size, []byte(r.Data), r.Typing, r.Listen, r.Grant})
+		return json.Marshal(jsonRoomRequest{"enterRoom", f.Id, r.Room, r.Size, []byte(r.Data), r.DataAgeMs, r.Typing, r.Listen, r.Grant})
 	case *messages.ClientFrame_LeaveRoom:
 		return json.Marshal(jsonRoomRequest{Type: "leaveRoom", ID: f.Id, Room: x.LeaveRoom.Room})
 	case *messages.ClientFrame_Ack:
@@ -183,6 +183,7 @@ type jsonIn struct {
 	UserName        string              `json:"userName"`
 	PingMs          int64               `json:"pingMs"`
 	MaxMessage      uint32              `json:"maxMessage"`
+	MaxRooms        uint32              `json:"maxRooms"`
 	LazyAcks        bool                `json:"lazyAcks"`
 	PingAfterMs     int64               `json:"pingAfterMs"`
 	IdlePingAfterMs int64               `json:"idlePingAfterMs"`
@@ -211,7 +212,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 	case "welcome":
 		f.Frame = &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 			Endpoint: in.Endpoint, Session: in.Session, Url: in.URL, Resumed: in.Resumed,
-			User: in.User, UserName: in.UserName, PingMs: in.PingMs, MaxMessage: in.MaxMessage, LazyAcks: in.LazyAcks,
+			User: in.User, UserName: in.UserName, PingMs: in.PingMs, MaxMessage: in.MaxMessage, MaxRooms: in.MaxRooms, LazyAcks: in.LazyAcks,
 			PingAfterMs: in.PingAfterMs, IdlePingAfterMs: in.IdlePingAfterMs,
 		}}
 	case "batch":

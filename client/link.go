@@ -133,7 +133,7 @@ func (l *link) hello() *messages.ClientFrame {
 // calls; a new session also resends the watch list.
 func (l *link) welcome(w *messages.Welcome) {
 	c := l.c
-	l.ping, l.most = time.Duration(w.PingMs)*time.Millisecond, int(w.MaxMessage)
+	l.ping, l.most, l.rooms.most = time.Duration(w.PingMs)*time.Millisecond, int(w.MaxMessage), w.MaxRooms
 	if l.ping <= 0 {
 		l.ping = defaultPing
 	}

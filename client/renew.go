@@ -76,6 +76,7 @@ func (c *Client) withToken(ctx context.Context, use func(token string) error) er
 	token, err := c.tokens.fetch(ctx)
 	if err == nil {
 		err = explainToken(use(token), token)
+		c.tokens.noteResult(err)
 	}
 	if r != nil {
 		r.err = err

@@ -32,7 +32,7 @@ type RoomOptions struct {
 	// Listen watches the room without being a member. An application can only listen.
 	Listen bool
 	// Grant, if not nil, returns another token of the same user, whose claim sees.rooms allows the room. It is called
-	// like Config.Token: on entering, before its token expires, and after the node has refused that.
+	// like Config.Token: on entering, before its token expires, and after the node has refused that; see [TokenRefused].
 	Grant func(ctx context.Context) (string, error)
 }
 
@@ -42,6 +42,7 @@ type RoomView struct {
 	Total   int          // the number of members, listed or not
 	Typing  []RoomMember // at most ten, who need not be listed; the user is among them while typing
 	Stale   bool         // updates cannot arrive, so this is the last known state
+	Partial bool         // members may be missing, because their node was just lost
 	Err     error        // why the node has refused or ended the entry; the client keeps trying to enter
 }
 
@@ -62,16 +63,17 @@ type Room struct {
 	listen bool
 	views  chan RoomView
 	left   context.CancelFunc // ends renewGrant
-	denied chan struct{}      // signals renewGrant that the node may want another grant
+	denied chan error         // tells renewGrant that the node may want another grant
 
 	// These fields are guarded by the client's mutex.
 	data   string
+	dataAt time.Time // when data was set; zero if there never was any
 	typing bool
 	grant  string
 }
 
 // EnterRoom enters the room with the given name, which has 1 to 128 bytes, and returns when the node has accepted that.
-// The user is listed only while others see them online, so publish a [Device] too. A client can be in 32 rooms.
+// The user is listed only while others see them online, so publish a [Device] too. A client can be in 128 rooms.
 //
 // Parts of a program may enter one room independently. Each gets its own handle and views. The user is a member until
 // the last handle without Listen has left, with the data that was set last, and is typing while any of them says so.
@@ -87,9 +89,11 @@ func (c *Client) enterRoom(ctx context.Context, name string, o RoomOptions) (_ *
 	if o.Size < CountOnly || o.Size > maxRoomSize {
 		return nil, messages.ErrBadRequest.With(fmt.Sprintf("Size must be at most %d, or CountOnly", maxRoomSize))
 	}
-	r := &Room{size: max(cmp.Or(o.Size, defaultRoomSize), 0), listen: o.Listen, views: make(chan RoomView, 1), denied: make(chan struct{}, 1)}
+	r := &Room{size: max(cmp.Or(o.Size, defaultRoomSize), 0), listen: o.Listen, views: make(chan RoomView, 1), denied: make(chan error, 1)}
 	if r.data, err = roomData(o.Data); err != nil {
 		return nil, err
+	} else if r.data != "" {
+		r.dataAt = time.Now()
 	}
 	var grants *tokenSource
 	if o.Grant != nil {
@@ -159,7 +163,9 @@ func (r *Room) SetData(data any) error {
 		return err
 	}
 	return r.change(func(e *roomEntry, at int) {
-		r.data = text
+		if text != r.data {
+			r.data, r.dataAt = text, time.Now()
+		}
 		e.handles = append(slices.Delete(e.handles, at, at+1), r)
 	})
 }
@@ -221,9 +227,11 @@ func (r *Room) renewGrant(ctx context.Context, grants *tokenSource, grant string
 	for {
 		select {
 		case <-t.C:
-		case <-r.denied:
-			t.Reset(time.Until(notBefore))
-			continue
+		case err := <-r.denied:
+			if grants.noteResult(err); !r.awaitsGrant() {
+				t.Reset(time.Until(notBefore))
+				continue
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -232,15 +240,23 @@ func (r *Room) renewGrant(ctx context.Context, grants *tokenSource, grant string
 		if err != nil {
 			r.entry.c.cfg.Log.Warn("the grant of a room could not be renewed", "room", r.entry.name, "error", err)
 			t.Reset(renewAgain)
+			_ = r.change(func(e *roomEntry, _ int) { e.giveUpGrant() }) // ctx is done if the handle has left
 			continue
 		}
 		t.Reset(max(renewIn(fresh, time.Now()), renewAgain))
 		_ = r.change(func(e *roomEntry, _ int) { // ctx is done if the handle has left
-			if r.grant = fresh; e.err != nil {
+			if r.grant = fresh; e.err != nil || e.refusal != nil {
 				e.send(time.Time{}) // also with the same grant, so that a further refusal asks for another
 			}
 		})
 	}
+}
+
+// awaitsGrant reports whether the entry's grant was refused for the first time.
+func (r *Room) awaitsGrant() bool {
+	r.entry.c.mu.Lock()
+	defer r.entry.c.mu.Unlock()
+	return r.entry.refusal != nil
 }
 
 // Room returns who is in a room, with all members and typists. It needs an application's token.
@@ -250,5 +266,5 @@ func (a *API) Room(ctx context.Context, name string) (RoomView, error) {
 		return RoomView{}, fmt.Errorf("read room %.128q: %w", name, err)
 	}
 	m := got.view()
-	return RoomView{Members: roomMembers(m.Members), Total: int(m.Total), Typing: roomMembers(m.Typing)}, nil
+	return RoomView{Members: roomMembers(m.Members), Total: int(m.Total), Typing: roomMembers(m.Typing), Partial: m.Partial}, nil
 }

@@ -221,8 +221,12 @@ func TestGrantOfARoomIsRenewed(t *testing.T) {
 	roomTest(t, func(t *testing.T, _ *node, c *client.Client, p *peer) {
 		began, first := time.Now(), token("g", time.Now().Add(time.Minute))
 		var asked atomic.Int32
-		grant := func(context.Context) (string, error) {
-			return []string{first, "second", "second", "second", "third"}[asked.Add(1)-1], nil
+		grant := func(ctx context.Context) (string, error) {
+			n := asked.Add(1)
+			if client.TokenRefused(ctx) != (n > 2) {
+				t.Errorf("call %d: TokenRefused is %t", n, n <= 2)
+			}
+			return []string{first, "second", "second", "second", "third", "fourth"}[n-1], nil
 		}
 		r := p.enter(c, client.RoomOptions{Grant: grant}, "50 "+first)
 		p.entering("50 second", nil)
@@ -231,7 +235,12 @@ func TestGrantOfARoomIsRenewed(t *testing.T) {
 		p.entering("50 second", errRevoked)
 		p.entering("50 second", errRevoked)
 		p.entering("50 third", nil)
-		at(t, began, 75*time.Second, "entered again")
+		at(t, began, 65*time.Second, "entered again")
+		p.room(&messages.RoomView{Complete: true, Total: 1}, "a")
+		p.room(&messages.RoomView{Error: &messages.Failure{Code: "token_invalid"}}, "")
+		shows(t, r, "a/1 stale")
+		p.entering("50 fourth", nil)
+		at(t, began, 65*time.Second, "entered with a new grant")
 		r.Leave()
 	})
 }

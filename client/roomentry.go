@@ -24,14 +24,18 @@ type roomEntry struct {
 
 	live    bool  // the node has sent a complete view on this connection, and sends its changes
 	err     error // why the node has last refused or ended the entry
-	size    int   // of the window that was last requested
+	refusal error // the first refusal of a grant, which becomes err only if no new grant helps
+	partial bool
+	size    int // of the window that was last requested
 	members map[string]RoomMember
 	total   int
 	typing  []RoomMember
 
-	kept   map[string]keptMember // by user
-	grace  time.Duration
-	expiry *time.Timer // fires when the first of kept is due; may be nil
+	kept      map[string]keptMember // by user
+	grace     time.Duration
+	heldTotal int // that from before the connection was lost
+	lostAt    time.Time
+	expiry    *time.Timer // fires when the first of kept is due; may be nil
 }
 
 // keptMember is a member from before a lost connection whom the node has not listed since. They may be reconnecting too.
@@ -59,9 +63,18 @@ func sameEntry(a, b *messages.EnterRoom) bool {
 
 func (e *roomEntry) newCall() *call { return &call{room: e, frame: &messages.ClientFrame{}} }
 
-// fill gives a call the entry's current fields.
-func (e *roomEntry) fill(k *call) {
+// fill gives a call the entry's current fields. dated says that the node takes the age of the data.
+func (e *roomEntry) fill(k *call, dated bool, now time.Time) {
 	m := e.request()
+	var dataAt time.Time
+	for _, r := range e.handles {
+		if !r.listen && r.data == m.Data && r.dataAt.After(dataAt) {
+			dataAt = r.dataAt
+		}
+	}
+	if dated && !dataAt.IsZero() {
+		m.DataAgeMs = new(now.Round(0).Sub(dataAt).Milliseconds()) // the monotonic clock stops while the machine sleeps
+	}
 	k.frame.Frame, e.size = &messages.ClientFrame_EnterRoom{EnterRoom: m}, int(m.GetSize())
 }
 
@@ -114,14 +127,15 @@ func (e *roomEntry) end(err error) {
 func (e *roomEntry) settle(k *call, err error, now time.Time) {
 	switch {
 	case err == nil:
-		if e.live && e.err != nil {
+		if e.refusal = nil; e.live && e.err != nil {
 			e.err = nil
 			e.publish()
 		}
 		if k.frame.GetEnterRoom().GetTyping() {
 			e.send(now.Add(typingEvery))
 		}
-	case k.link: // otherwise EnterRoom returns the error
+	case !k.link, e.replaceGrant(err): // EnterRoom returns the error, or a new grant may help
+	default:
 		if !e.live && messages.ErrorOf(err).RetryAfter == 0 {
 			e.clear()
 		}
@@ -129,29 +143,59 @@ func (e *roomEntry) settle(k *call, err error, now time.Time) {
 	}
 }
 
-// interrupt reports an error to the handles, and prepares the next attempt. Without a delay or a grant, that follows the
-// next token or connection.
-func (e *roomEntry) interrupt(err error, now time.Time) {
-	e.err = err
+// replaceGrant asks for a new grant if err is the first refusal of one, and reports whether it has.
+func (e *roomEntry) replaceGrant(err error) bool {
+	if !needsToken(err) || e.refusal != nil || e.err != nil || e.request().Grant == "" {
+		return false
+	}
+	e.refusal = err
+	e.deny(err)
+	return true
+}
+
+// giveUpGrant reports the refusal of a grant for which there is no replacement.
+func (e *roomEntry) giveUpGrant() {
+	if e.refusal == nil {
+		return
+	}
+	if e.err, e.refusal = e.refusal, nil; !e.live {
+		e.clear()
+	}
 	e.publish()
-	if wait := messages.ErrorOf(err).RetryAfter; wait > 0 {
-		e.send(now.Add(wait))
-	} else if needsToken(err) || errors.Is(err, messages.ErrForbidden) {
-		for _, r := range e.handles {
-			nudge(r.denied)
+}
+
+func (e *roomEntry) deny(err error) {
+	for _, r := range e.handles {
+		select {
+		case r.denied <- err:
+		default: // an earlier one is pending
 		}
 	}
 }
 
+// interrupt reports an error to the handles, and prepares the next attempt. Without a delay or a grant, that follows the
+// next token or connection.
+func (e *roomEntry) interrupt(err error, now time.Time) {
+	e.err, e.refusal = err, nil
+	e.publish()
+	if wait := messages.ErrorOf(err).RetryAfter; wait > 0 {
+		e.send(now.Add(wait))
+	} else if needsToken(err) || errors.Is(err, messages.ErrForbidden) {
+		e.deny(err)
+	}
+}
+
 // clear empties the view of an entry that has ended.
-func (e *roomEntry) clear() { e.live, e.members, e.kept, e.total, e.typing = false, nil, nil, 0, nil }
+func (e *roomEntry) clear() {
+	e.live, e.members, e.kept, e.total, e.heldTotal, e.typing, e.partial = false, nil, nil, 0, 0, nil, false
+}
 
 // lose marks the view as stale after the connection has ended.
 func (e *roomEntry) lose(now time.Time) {
 	if !e.live {
 		return
 	}
-	if e.kept == nil {
+	if e.heldTotal, e.lostAt = e.view().Total, now; e.kept == nil {
 		e.kept = map[string]keptMember{}
 	}
 	for user, m := range e.members {
@@ -165,6 +209,9 @@ func (e *roomEntry) lose(now time.Time) {
 // receive applies a frame of the room.
 func (e *roomEntry) receive(m *messages.RoomView, now time.Time) {
 	switch {
+	case m.Error != nil && e.replaceGrant(failure(m.Error)):
+		e.lose(now)
+		return
 	case m.Error != nil:
 		e.clear()
 		e.interrupt(failure(m.Error), now)
@@ -181,7 +228,9 @@ func (e *roomEntry) receive(m *messages.RoomView, now time.Time) {
 		e.members[x.User] = x
 		delete(e.kept, x.User)
 	}
-	e.total, e.typing = int(m.Total), roomMembers(m.Typing)
+	if e.total, e.typing, e.partial = int(m.Total), roomMembers(m.Typing), m.Partial; !e.partial || now.Sub(e.lostAt) > e.grace {
+		e.heldTotal = 0
+	}
 	e.dropKept(now)
 	e.publish()
 }
@@ -225,7 +274,11 @@ func (e *roomEntry) view() RoomView {
 		members = append(members, m.RoomMember)
 	}
 	slices.SortFunc(members, func(a, b RoomMember) int { return strings.Compare(a.User, b.User) })
-	return RoomView{Members: members, Total: e.total + len(e.kept), Typing: e.typing, Stale: !e.live, Err: e.err}
+	total := e.total + len(e.kept)
+	if e.live && (len(e.members) >= e.size || len(e.members) < e.total) { // the missing members cannot be counted
+		total = max(total, e.heldTotal)
+	}
+	return RoomView{Members: members, Total: total, Typing: e.typing, Stale: !e.live, Partial: e.partial, Err: e.err}
 }
 
 func (e *roomEntry) publish() {

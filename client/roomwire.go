@@ -19,9 +19,20 @@ type roomSupport struct {
 	asked   uint64 // the id of the first frame; 0 until it is sent
 	known   bool
 	missing bool
+
+	most, entered uint32 // the node's limit of rooms, and how many frames were exempt from the rate for that reason
 }
 
 func (s *roomSupport) pending() bool { return s.asked != 0 && !s.known }
+
+// exempt reports whether k may be sent at once, and counts it if so.
+func (s *roomSupport) exempt(k *call) bool {
+	if k.room == nil || s.entered >= s.most {
+		return false
+	}
+	s.entered++
+	return true
+}
 
 // learn takes note of the answer to a request, and returns its error e or a more exact one. e may be nil.
 func (s *roomSupport) learn(id uint64, e *Error) *Error {
@@ -40,25 +51,26 @@ func (k *call) aboutRoom() bool { return k.room != nil || k.frame.GetLeaveRoom()
 
 // jsonRoomRequest is the frame enterRoom or leaveRoom.
 type jsonRoomRequest struct {
-	Type   string          `json:"type"`
-	ID     uint64          `json:"id,omitempty"`
-	Room   string          `json:"room"`
-	Size   *uint32         `json:"size,omitempty"`
-	Data   json.RawMessage `json:"data,omitempty"`
-	Typing bool            `json:"typing,omitempty"`
-	Listen bool            `json:"listen,omitempty"`
-	Grant  string          `json:"grant,omitempty"`
+	Type      string          `json:"type"`
+	ID        uint64          `json:"id,omitempty"`
+	Room      string          `json:"room"`
+	Size      *uint32         `json:"size,omitempty"`
+	Data      json.RawMessage `json:"data,omitempty"`
+	DataAgeMs *int64          `json:"dataAgeMs,omitempty"`
+	Typing    bool            `json:"typing,omitempty"`
+	Listen    bool            `json:"listen,omitempty"`
+	Grant     string          `json:"grant,omitempty"`
 }
 
 // jsonRoom is the frame room, or the answer to a read.
 type jsonRoom struct {
-	Room            string
-	Error           *jsonError
-	Complete        bool
-	GraceMs         int64
-	Total           uint32
-	Members, Typing []jsonRoomMember
-	Left            []string
+	Room              string
+	Error             *jsonError
+	Complete, Partial bool
+	GraceMs           int64
+	Total             uint32
+	Members, Typing   []jsonRoomMember
+	Left              []string
 }
 
 type jsonRoomMember struct {
@@ -66,15 +78,20 @@ type jsonRoomMember struct {
 	Data                                   json.RawMessage
 }
 
+func (x *jsonRoomMember) message() *messages.RoomMember {
+	return &messages.RoomMember{User: x.User, UserName: x.UserName, Availability: x.Availability, Activity: x.Activity, Data: string(x.Data)}
+}
+
 func (j *jsonRoom) view() *messages.RoomView {
 	members := func(list []jsonRoomMember) (all []*messages.RoomMember) {
 		for _, x := range list {
-			all = append(all, &messages.RoomMember{User: x.User, UserName: x.UserName, Availability: x.Availability, Activity: x.Activity, Data: string(x.Data)})
+			all = append(all, x.message())
 		}
 		return all
 	}
 	m := &messages.RoomView{
-		Room: j.Room, Complete: j.Complete, GraceMs: j.GraceMs, Total: j.Total, Members: members(j.Members), Left: j.Left, Typing: members(j.Typing),
+		Room: j.Room, Complete: j.Complete, GraceMs: j.GraceMs, Partial: j.Partial, Total: j.Total,
+		Members: members(j.Members), Left: j.Left, Typing: members(j.Typing),
 	}
 	if e := j.Error; e != nil {
 		m.Error = &messages.Failure{Code: e.Code, Text: e.Message, RetryAfterMs: e.RetryAfterMs}

@@ -180,6 +180,7 @@ func (c *Client) connect() (time.Duration, *hint, error) {
 	}
 	up := time.Now()
 	err = l.serve()
+	c.tokens.noteResult(err)
 	c.mu.Lock()
 	c.session.lost, c.session.heard = time.Now(), l.life.Heard
 	for _, e := range c.rooms {

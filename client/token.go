@@ -54,7 +54,27 @@ type tokenSource struct {
 	get     func(context.Context) (string, error)
 	log     *slog.Logger              // for a panic of get
 	overdue atomic.Pointer[tokenCall] // the last call whose caller has stopped waiting
+
+	last, refused atomic.Pointer[string] // the last result of get, and the last token that a node has refused
 }
+
+type refusedKey struct{}
+
+// TokenRefused reports whether a call of Config.Token or RoomOptions.Grant, whose context is ctx, follows a node's refusal
+// of the last token. A token from a cache will then not do.
+func TokenRefused(ctx context.Context) bool {
+	refused, _ := ctx.Value(refusedKey{}).(bool)
+	return refused
+}
+
+// noteResult takes the result of using the last token.
+func (s *tokenSource) noteResult(err error) {
+	if needsToken(err) {
+		s.refuse()
+	}
+}
+
+func (s *tokenSource) refuse() { s.refused.Store(s.last.Load()) }
 
 // tokenCall is one call of a tokenSource's function. Its goroutine ends when that function returns.
 type tokenCall struct {
@@ -78,7 +98,8 @@ func (s *tokenSource) fetch(ctx context.Context) (string, error) {
 		}
 	}
 	k := &tokenCall{began: time.Now(), done: make(chan struct{})}
-	go s.run(ctx, k)
+	last, refused := s.last.Load(), s.refused.Load()
+	go s.run(context.WithValue(ctx, refusedKey{}, refused != nil && *refused == *last), k)
 	if err := s.wait(ctx, k); err != nil {
 		s.overdue.Store(k)
 		return "", err
@@ -97,6 +118,7 @@ func (s *tokenSource) run(ctx context.Context, k *tokenCall) {
 	if scheme, rest, ok := strings.Cut(k.token, " "); ok && strings.EqualFold(scheme, "Bearer") {
 		k.token = strings.TrimSpace(rest)
 	}
+	s.last.Store(&k.token)
 }
 
 func (s *tokenSource) wait(ctx context.Context, k *tokenCall) error {

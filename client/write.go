@@ -139,8 +139,10 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 		if k.aboutRoom() {
 			bucket, rate = &l.roomFrames, roomRate
 		}
-		if ok, wait := bucket.Take(now, rate); !ok {
-			return nil, now.Add(wait), nil
+		if !l.rooms.exempt(k) {
+			if ok, wait := bucket.Take(now, rate); !ok {
+				return nil, now.Add(wait), nil
+			}
 		}
 		if k.aboutRoom() && l.rooms.asked == 0 {
 			l.rooms.asked = k.id
@@ -156,7 +158,7 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 func (l *link) complete(k *call, now time.Time) {
 	c := l.c
 	if k.room != nil {
-		k.room.fill(k)
+		k.room.fill(k, l.rooms.most > 0, now)
 	}
 	if p := k.frame.GetPublish(); k.tellsDevice() && !p.Clear {
 		idle := c.idle(now).Milliseconds()
@@ -214,6 +216,9 @@ func (c *Client) repeat(device bool) {
 	}
 	if device {
 		c.repeatDevice()
+	}
+	if len(c.rooms) > 0 {
+		c.repeatSleep() // or the device would return to its rooms
 	}
 	for _, e := range c.rooms {
 		e.send(time.Time{})

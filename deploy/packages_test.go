@@ -17,6 +17,13 @@ func TestChecksums(t *testing.T) {
 	has(t, shell(t, `cd "$1"; sha256sum --strict -c SHA256SUMS`, *packages), ".deb: OK", ".rpm: OK", ".tar.gz: OK", ".oci.tar: OK", ".tgz: OK")
 }
 
+func TestSDKsAreAmongThePackages(t *testing.T) {
+	begin(t)
+	has(t, shell(t, `tar -tzf "$1"/sdk/rollcall-go_*.tar.gz`, *packages), "/go.mod", "/client/backend.go")
+	has(t, shell(t, `tar -tzf "$1"/sdk/rollcall-sdk-*.tgz`, *packages), "package/dist/index.js", "package/dist/index.d.ts")
+	has(t, shell(t, `tar -xzOf "$1"/sdk/rollcall-sdk-*.tgz package/package.json`, *packages), version(t))
+}
+
 func TestArchive(t *testing.T) {
 	begin(t, "groff", "ip")
 	prefix := t.TempDir()
