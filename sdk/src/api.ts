@@ -49,6 +49,12 @@ export interface FeedChange {
   tenantName?: string;
 }
 
+/**
+ * One step of `followRooms`. After `reset`, forget all members: those who are there follow as `enter`, and then `ready`. That
+ * is repeated when `partial` changes.
+ */
+export type RoomEvent = { type: 'enter' | 'leave'; room: string; member: RoomMember } | { type: 'reset' } | { type: 'ready'; partial?: true };
+
 export type UserId = Pick<Presence, 'user' | 'userName'>;
 
 export interface Settings {
@@ -99,9 +105,12 @@ export class Api extends Raw {
     return api;
   }
 
-  /** Makes the nodes refuse the tokens that a user has got so far. It needs an application's token. */
-  withdraw(user: User): Promise<void> {
-    return this.#refuseTokens(user, 'withdraw');
+  /**
+   * Makes the nodes refuse the tokens that a user has got so far. It needs an application's token. If the clock that signs
+   * tokens may differ from the nodes', pass the `iat` that a token would get now as `issuedBefore`.
+   */
+  withdraw(user: User, { issuedBefore }: { issuedBefore?: Date } = {}): Promise<void> {
+    return this.#refuseTokens(user, issuedBefore ? `withdraw?issuedBefore=${issuedBefore.toISOString()}` : 'withdraw');
   }
 
   /** Like `withdraw`, but later tokens are refused too, until an operator lifts the revocation. */
@@ -110,8 +119,41 @@ export class Api extends Raw {
   }
 
   /** Returns who is in a room. It needs an application's token. */
-  room(name: string): Promise<{ total: number; members: RoomMember[]; typing: RoomMember[] }> {
+  room(name: string): Promise<{ total: number; members: RoomMember[]; typing: RoomMember[]; partial?: true }> {
     return this.#json('GET', `/v1/room?name=${encodeURIComponent(name)}`);
+  }
+
+  /** Returns the occupied rooms whose names have the prefix. It needs an application's token. */
+  rooms(prefix = ''): Promise<{ rooms: { name: string; total: number }[]; partial?: true }> {
+    return this.#json('GET', `/v1/rooms?prefix=${encodeURIComponent(prefix)}`);
+  }
+
+  /** Yields who is in those rooms, and then who enters and leaves. It reconnects by itself, and then begins again. */
+  async *followRooms({ prefix = '', signal }: { prefix?: string; signal?: AbortSignal } = {}): AsyncGenerator<RoomEvent, void> {
+    const path = `/v1/rooms?follow=true&prefix=${encodeURIComponent(prefix)}`;
+    for await (const [line, first] of this.#follow<RoomEvent>(async () => path, signal)) {
+      if (first) yield { type: 'reset' };
+      yield line;
+    }
+  }
+
+  /** Creates a group or replaces its members. `key` is the app's own name for it, by which grants and watches name it. */
+  async setGroup(key: string, members: readonly User[]): Promise<void> {
+    await this.#json('PUT', `/v1/groups/${encodeURIComponent(key)}`, { body: { members: members.map((user) => spelled(user)) } });
+  }
+
+  /** Refuses all tokens and keys of the tenant until `resumeTenant`, and closes its connections. */
+  async suspendTenant(): Promise<void> {
+    await this.#json('POST', '/v1/tenant/suspend', { target: 'tenant' });
+  }
+
+  async resumeTenant(): Promise<void> {
+    await this.#json('POST', '/v1/tenant/resume', { target: 'tenant' });
+  }
+
+  /** Suspends the tenant, and erases all its users and groups. */
+  async eraseTenant(): Promise<void> {
+    while ((await this.#json<{ more?: boolean }>('DELETE', '/v1/tenant')).more);
   }
 
   /** Returns the current presence of any number of users. */
@@ -176,25 +218,36 @@ export class Api extends Raw {
     const given = users?.map((user) => spelled(user));
     let names: Map<string, string | undefined> | undefined;
     const latest = new Map<string, string>();
+    const path = async () => {
+      if (given) names ??= await this.#feedUsers(given);
+      const query = new URLSearchParams({ follow: 'true', checkpoints: 'true', ...(after && { after }) });
+      if (names && names.size <= NAMED) for (const id of names.keys()) query.append('user', id);
+      return `/v1/changes?${query}`;
+    };
+    for await (const [line] of this.#follow<Partial<FeedChange>>(path, signal)) {
+      after = line.token;
+      if (!line.item || (names && !names.has(line.item.user))) continue;
+      const userName = names?.get(line.item.user);
+      if (userName) line.item.userName = userName;
+      yield markLate(line as FeedChange, latest);
+    }
+  }
+
+  // Yields each line of a stream, and whether it is the first of its connection. It reconnects by itself.
+  async *#follow<T>(path: () => Promise<string>, signal?: AbortSignal): AsyncGenerator<[T, boolean], void> {
     let opened = false;
     let refused = false;
     for (let tries = 0; !signal?.aborted; ) {
       try {
-        if (given) names ??= await this.#feedUsers(given);
-        const query = new URLSearchParams({ follow: 'true', checkpoints: 'true', ...(after && { after }) });
-        if (names && names.size <= NAMED) for (const id of names.keys()) query.append('user', id);
-        const answer = await this.#once('GET', `/v1/changes?${query}`, { signal, stream: true });
-        opened = true;
+        const answer = await this.#once('GET', await path(), { signal, stream: true });
+        let first = (opened = true);
         refused = false;
         for await (const text of this.#http.lines(answer, signal)) {
-          const line = JSON.parse(text) as Line;
+          const line = JSON.parse(text) as T & { error?: Failure };
           if (line.error) throw new PresenceError(line.error);
           tries = 0;
-          after = line.token;
-          if (!line.item || (names && !names.has(line.item.user))) continue;
-          const userName = names?.get(line.item.user);
-          if (userName) line.item.userName = userName;
-          yield markLate(line as FeedChange, latest);
+          yield [line, first];
+          first = false;
         }
       } catch (err) {
         if (signal?.aborted) return;
@@ -202,7 +255,7 @@ export class Api extends Raw {
         // A feed has no other way to report a wrong token, so an invalid one is replaced only once.
         const stale = code === 'token_expired' || (opened && (code === 'no_token' || (code === 'token_invalid' && !refused)));
         refused ||= code === 'token_invalid';
-        if (stale) this.#tokens.spend();
+        if (stale) this.#tokens.refuse();
         else if (code !== 'no_answer' && !retryAfterMs && code !== 'moved' && code !== 'going_away') throw err;
         await pause(Math.max(retryAfterMs, backoff(tries++)), signal);
       }
@@ -268,7 +321,7 @@ export class Api extends Raw {
           repeated = true;
         }
         if (code === 'token_expired' || code === 'token_invalid') {
-          this.#tokens.spend();
+          this.#tokens.refuse();
           continue;
         }
         const wait = retryAfterMs + Math.random() * SPREAD * tries++;
@@ -314,8 +367,6 @@ function localZone(): string | undefined {
   const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
   return timeZone === 'Etc/Unknown' ? undefined : timeZone;
 }
-
-type Line = Partial<FeedChange> & { error?: Failure };
 
 function pause(ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {

@@ -23,7 +23,10 @@ import { badId, parseUser, spelled, type User } from './users.js';
 import { Wishes } from './wishes.js';
 
 export interface ClientOptions extends ApiOptions {
-  /** Whether to show the user as available while this page or program is in use. In pages the default is true. */
+  /**
+   * Whether to show the user as available while this page or program is in use. In pages the default is true. With
+   * `false` the client only listens in rooms, until it publishes a device.
+   */
   present?: boolean;
   /**
    * The id of this device. Two clients must not use it at once. By default a user's tabs share one id, and a program
@@ -307,7 +310,7 @@ export class Client extends Raw {
     const provisional = this.#shares && !owner;
     const { id, another, shared } = endpointOf(endpoint, this.#server, owner, [present, device, this.#tokens.rights]);
     const options = {
-      servers: this.#servers, tokens: this.#tokens, clock: this.#clock, endpoint: id, another, device,
+      servers: this.#servers, tokens: this.#tokens, clock: this.#clock, endpoint: id, another, device, absent: this.#o.present === false,
       WebSocket: (this.#o.WebSocket ?? globalThis.WebSocket) as typeof WebSocket,
     };
     const lead = (tell: (news: News) => void) => new Hub({ ...options, takesOver: this.#heardHub }, this.#memory, (news) => {
@@ -357,7 +360,7 @@ export class Client extends Raw {
     if (state.status !== 'waiting' || !tokenTrouble(state.error)) return;
     const tokens = this.#tokens;
     if (state.error!.code === 'no_token') return this.#tabs?.offer(() => tokens.get());
-    tokens.spend(); // it is probably as old as the leader's
+    tokens.refuse(); // it is probably as old as the leader's
     if (again) this.#tabs?.offer(async () => tokens.identify(await tokens.get())); // tabs with stale tokens must not take turns
   }
 

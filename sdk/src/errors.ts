@@ -53,3 +53,6 @@ export const tokenTrouble = (error?: PresenceError): boolean => error?.code === 
 export function revive(error?: Failure): PresenceError | undefined {
   return error && PresenceError.from(error);
 }
+
+/** Reports whether a node has refused a token, as opposed to what that allows. */
+export const refusesToken = ({ code }: Pick<Failure, 'code'>): boolean => code === 'token_invalid' || code === 'token_expired';

@@ -59,6 +59,8 @@ export interface HubOptions {
   endpoint: string;
   another?: () => string;
   device: DeviceKind;
+  /** The app does not want this connection to show the user. */
+  absent?: boolean;
   WebSocket: typeof WebSocket;
 }
 
@@ -81,6 +83,7 @@ export class Hub {
     request: (frame) => this.#first.request(frame),
     send: (frame) => this.#first.sendNow(frame),
     tell: (news, tab) => this.#tell({ tell: 'room', tab, news }),
+    listens: () => !!this.#o.absent && !this.#memory.device,
   });
   #timer?: ReturnType<typeof setTimeout>;
 
@@ -180,6 +183,7 @@ export class Hub {
     if (source.source === 'client') this.#memory.usedAt = Date.now() - ('idleMs' in source ? source.idleMs ?? 0 : 0);
     const done = await this.#first.publish(source, timeout);
     this.#memory.device = this.#first.device;
+    this.#rooms.syncAll();
     this.#remember();
     return done;
   }

@@ -203,6 +203,8 @@ export interface EnterRoom {
   room: string;
   size?: number;
   data?: unknown;
+  /** The ms since the data was set or removed. */
+  dataAgeMs?: number;
   typing?: boolean;
   listen?: boolean;
   grant?: string;
@@ -218,6 +220,8 @@ export interface RoomFrame {
   /** The frame depends on no earlier one. Only then it has `graceMs`. */
   complete?: true;
   graceMs?: number;
+  /** Members may be missing, because their node was just lost. */
+  partial?: true;
   total?: number;
   /** The members that are new in the window or have changed. */
   members?: RoomMember[];
@@ -256,6 +260,8 @@ export interface Welcome {
   maxMessage: number;
   /** Watch frames per second that are exempt from the frame rate limit. Older nodes have no such exemption. */
   watchRate?: number;
+  /** The rooms that the connection can be in. So many `enterRoom` frames are exempt from the rate limits. */
+  maxRooms?: number;
   lazyAcks?: boolean;
   unstoredList?: boolean;
   pingAfterMs?: number;

@@ -6,6 +6,7 @@ import { current, watchCurrent } from './current.js';
 import type { Person, PresenceBadge, PresenceList, PresencePicker, PresenceRoom, Shown } from './elements/index.js';
 import { connect, type Client, type ClientOptions, type PresenceError, type State, type User, type WatchedPresence } from './index.js';
 import { enterRoom, type Room, type RoomOptions, type RoomView } from './rooms.js';
+import type { TokenRequest } from './tokens.js';
 
 interface Connection {
   client?: Client;
@@ -79,7 +80,7 @@ function following(latest: { current: PresenceProviderProps }): ClientOptions {
   const options = latest.current as ClientOptions;
   return {
     ...options,
-    token: typeof options.token === 'function' ? () => latest.current.token?.() ?? '' : options.token, // pass a non-function on, so that `connect` rejects it
+    token: typeof options.token === 'function' ? (request) => latest.current.token?.(request) ?? '' : options.token, // pass a non-function on, so that `connect` rejects it
     onUnknown: latest.current.onUnknown && ((names) => latest.current.onUnknown?.(names)),
   };
 }
@@ -139,7 +140,7 @@ export function useRoom<Data = unknown>(room: string | null | undefined, { data,
     setMistake(undefined);
     if (!client || !room) return;
     try {
-      const options = { data, size, listen, grant: grant && ((name: string) => latestGrant.current!(name)) };
+      const options = { data, size, listen, grant: grant && ((name: string, request: TokenRequest) => latestGrant.current!(name, request)) };
       entered.current ??= enterRoom(client, room, options, (view) => setSeen({ client, room, view }));
       entered.current.setData(data);
     } catch (err) { // an exception in an effect would unmount the whole app

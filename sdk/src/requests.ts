@@ -30,9 +30,11 @@ export class Requests {
   #byeSent = false; // nothing may follow an unrefused bye: a later write would have a newer timestamp and revive the session
   #frames = new Budget(MINUTE / RATE, BURST);
   #watches = this.#frames;
+  #entries = 0; // the enterRoom frames that are still exempt from the rates
 
   /** Resets the rate limits for a new connection. Without `watchRate`, watch frames count like all others. */
-  connected(watchRate?: number): void {
+  connected(watchRate?: number, maxRooms = 0): void {
+    this.#entries = maxRooms;
     this.#frames = new Budget(MINUTE / RATE, BURST);
     this.#watches = watchRate ? new Budget(1000 / watchRate, WATCH_BURST) : this.#frames;
   }
@@ -71,9 +73,11 @@ export class Requests {
       publishing ||= publish;
       if (held) continue;
       const budget = /watch|Room/.test(request.frame.type) ? this.#watches : this.#frames;
-      const wait = Math.max(request.after - now, budget.wait(now));
+      const exempt = request.frame.type === 'enterRoom' && this.#entries > 0;
+      const wait = Math.max(request.after - now, exempt ? 0 : budget.wait(now));
       if (wait <= 0) {
-        budget.take();
+        if (exempt) this.#entries--;
+        else budget.take();
         request.sent = true;
         this.#byeSent = request.frame.type === 'bye';
         return { ...request.frame, id: request.id };

@@ -1,6 +1,7 @@
 // Who is in a room, and who is typing (docs/rooms.md). The hub holds the entry; this module is one component's share.
 
 import { notify } from './callbacks.js';
+import { refusesToken } from './errors.js';
 import { PresenceError, type Client } from './index.js';
 import type { Failure, RoomMember } from './protocol.js';
 import { Raw } from './raw.js';
@@ -8,7 +9,7 @@ import { Roster } from './roster.js';
 import type { Dated, RoomNews, Wish } from './roomshare.js';
 import { backoff } from './servers.js';
 import { Timers } from './timers.js';
-import { Tokens, type TokenSource } from './tokens.js';
+import { Tokens, type TokenRequest, type TokenSource } from './tokens.js';
 import { nameOf } from './users.js';
 
 export type { RoomMember };
@@ -26,10 +27,10 @@ export interface RoomOptions<Data = unknown> {
   data?: Data;
   /** The number of members to list, from 0 to 200. The default is 50. */
   size?: number;
-  /** Watches the room without being a member. */
+  /** Watches the room without being a member. It is the default for a client with `present: false`. */
   listen?: boolean;
   /** Returns a token whose `sees.rooms` has the room, if the client's own token lacks it. It is renewed in time. */
-  grant?: (room: string) => ReturnType<TokenSource>;
+  grant?: (room: string, request: TokenRequest) => ReturnType<TokenSource>;
 }
 
 /** A room as the client's user may see it. An unchanged member or list keeps its object identity. */
@@ -42,6 +43,8 @@ export interface RoomView<Data = unknown> {
   typing: RoomMember<Data>[];
   /** Updates are not arriving at the moment, so the view may be out of date. */
   stale?: true;
+  /** Members may be missing, because their node was just lost. That lasts for the grace period. */
+  partial?: true;
   /** Why the user is not in the room. The client tries again when waiting, a new token or a new grant can help. */
   error?: PresenceError;
 }
@@ -75,6 +78,7 @@ class Stay extends Raw implements Room {
   #roster: Roster;
   #grants?: Tokens;
   #failures = 0; // of grants, since the last view
+  #refusal?: PresenceError; // of the last grant; it is shown only if no new one helps
   #timers = new Timers<'grant' | 'kept'>();
   #ends: (() => void)[]; // empty after the end
 
@@ -86,7 +90,7 @@ class Stay extends Raw implements Room {
     this.#changed = changed;
     this.#roster = new Roster(size);
     this.#wish = { room, size, listen, data: datedData(data), grant: grant && { value: '', at: 0 } };
-    this.#grants = grant && new Tokens(() => grant(room));
+    this.#grants = grant && new Tokens((request) => grant(room, request));
     this.#ends = [
       client.on('room', (news) => (news ? news.room === room && this.#receive(news) : this.#interrupt())),
       client.on('state', ({ status }) => {
@@ -127,6 +131,8 @@ class Stay extends Raw implements Room {
     if (!this.#ends.length) return;
     const failed = typeof result !== 'string';
     if (!failed && result !== this.#wish.grant?.value) this.#tell({ grant: dated(result) });
+    else if (this.#refusal) this.#fail(this.#refusal);
+    this.#refusal = undefined;
     if (failed || this.view?.error) this.#renewSoon();
     else this.#planRenewal(grants);
     if (failed && (!this.view || this.view.error)) this.#fail(result); // otherwise the previous grant still holds
@@ -144,14 +150,22 @@ class Stay extends Raw implements Room {
   #receive(news: RoomNews): void {
     const grants = this.#wish.grant?.value ? this.#grants : undefined;
     if ('error' in news) {
+      const { error, renewing } = news;
+      if (refusesToken(error)) grants?.refuse();
+      if (renewing) return this.#replaceGrant(PresenceError.from(error));
       if (grants && !this.view?.error) this.#renewSoon();
-      const { error } = news;
       const hint = !grants && error.message.includes('sees.rooms') ? SHARED_TOKEN : '';
       return this.#fail(PresenceError.from({ ...error, message: error.message + hint }));
     }
     if (grants && this.view?.error) this.#planRenewal(grants);
     this.#roster.take(news.sight);
     this.#show();
+  }
+
+  #replaceGrant(refusal: PresenceError): void {
+    this.#refusal = refusal;
+    this.#interrupt();
+    void this.#renew();
   }
 
   #show(): void {
@@ -163,6 +177,7 @@ class Stay extends Raw implements Room {
   #fail(error: PresenceError): void {
     this.#timers.clear('kept');
     this.#roster.clear();
+    warnOnce(this.#client, this.#wish.room, error);
     this.#publish({ members: [], total: 0, typing: [], error });
   }
 
@@ -177,6 +192,15 @@ class Stay extends Raw implements Room {
     this.view = view;
     notify(this.#changed, view);
   }
+}
+
+const warned = new WeakMap<Client, Set<string>>();
+
+// Writes the first error of each code to the console, since an element shows none.
+function warnOnce(client: Client, room: string, { code, message }: PresenceError): void {
+  const codes = warned.get(client) ?? new Set();
+  if (!codes.has(code)) console.warn(`rollcall: not in the room ${JSON.stringify(room)}: ${message} (${code})`);
+  warned.set(client, codes.add(code));
 }
 
 const badRequest = (message: string) => new PresenceError({ code: 'bad_request', message });

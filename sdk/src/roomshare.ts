@@ -1,6 +1,6 @@
 // Gives all components and tabs that are in the same room one entry at the node, and tells them what it sees.
 
-import type { PresenceError } from './errors.js';
+import { refusesToken, type PresenceError } from './errors.js';
 import type { EnterRoom, Failure, RoomFrame, RoomMember, RoomRequest } from './protocol.js';
 import { Timers } from './timers.js';
 
@@ -29,12 +29,17 @@ export interface Sight {
   total: number;
   members: RoomMember[];
   typing: RoomMember[];
+  partial?: true;
   /** When the previous connection was lost. Members may be missing until `graceMs` after that. */
   lostAt: number;
   graceMs: number;
 }
 
-export type RoomNews = { room: string } & ({ sight: Sight } | { error: Failure });
+/** With `renewing`, a room's token was refused for the first time, and a new one will probably do. */
+export type RoomNews = { room: string } & ({ sight: Sight } | { error: Failure; renewing?: boolean });
+
+/** The stream turns `dataAt` into an age when it sends the frame. */
+type Request = EnterRoom & { dataAt?: number };
 
 interface Link {
   request(frame: RoomRequest): Promise<unknown>;
@@ -42,16 +47,23 @@ interface Link {
   send(frame: RoomRequest): void;
   /** Tells one tab, or all. */
   tell(news: RoomNews, tab?: string): void;
+  /** Reports whether a wish that does not say so is only to listen. */
+  listens(): boolean;
 }
 
 interface Entry {
   room: string;
   /** The last request, while the node may have the entry. */
-  sent?: EnterRoom;
+  sent?: Request;
+  /** 0 if the request must be sent again. */
   sentAt: number;
+  /** When the data was last set, or removed. */
+  dataAt?: number;
+  hasData?: boolean;
   asking?: boolean;
   sight?: Sight;
   error?: Failure;
+  renewing?: boolean;
   /** The entry has failed, and is to be left. A refused request alone leaves the earlier one in force. */
   broken?: boolean;
   /** The request that must not be repeated until something has changed. */
@@ -75,10 +87,10 @@ export class RoomShare {
     if (wishes.length) this.#wishes.set(tab, wishes);
     else this.#wishes.delete(tab);
     for (const { room } of wishes) if (!this.#entries.has(room)) this.#entries.set(room, { room, sentAt: 0 });
-    this.#syncAll();
+    this.syncAll();
     for (const room of unseen) {
-      const { sight, error } = this.#entries.get(room) ?? {};
-      if (error) this.#link.tell({ room, error }, tab);
+      const { sight, error, renewing } = this.#entries.get(room) ?? {};
+      if (error) this.#link.tell({ room, error, renewing }, tab);
       else if (sight) this.#link.tell({ room, sight }, tab);
     }
   }
@@ -94,19 +106,20 @@ export class RoomShare {
   /** Enters all rooms on a new connection. */
   connected(lostAt: number): void {
     this.#lostAt = lostAt;
-    this.#syncAll();
+    this.syncAll();
   }
 
   /** Called when the connection has ended, and the entries with it. */
   lost(): void {
     this.#lostAt = undefined;
-    for (const room of this.#entries.keys()) this.#entries.set(room, { room, sentAt: 0 });
+    for (const { room, dataAt, hasData } of this.#entries.values())
+      this.#entries.set(room, { room, sentAt: 0, dataAt, hasData });
   }
 
   /** Tries the refused rooms again, for example with a new token. */
   retry(): void {
     for (const entry of this.#entries.values()) entry.refused = undefined;
-    this.#syncAll();
+    this.syncAll();
   }
 
   /** Called before the connection is closed. The rooms that are still wanted stay entered for the next leader. */
@@ -118,25 +131,34 @@ export class RoomShare {
     this.#timers.clearAll();
   }
 
-  receive({ room, error, complete, graceMs = 0, total = 0, members = [], left = [], typing = [] }: RoomFrame): void {
+  receive(frame: RoomFrame): void {
+    const { room, error, complete, partial, graceMs = 0, total = 0, members = [], left = [], typing = [] } = frame;
     const entry = this.#entries.get(room);
     if (!entry?.sent || entry.broken) return;
-    if (error) return this.#fail(entry, error);
+    if (error) {
+      entry.sight = undefined;
+      return this.#fail(entry, error);
+    }
     const before = complete ? { members: [], lostAt: this.#lostAt!, graceMs } : entry.sight;
     if (!before) return;
     const replaced = new Set([...left, ...members.map(({ user }) => user)]);
     const others = before.members.filter(({ user }) => !replaced.has(user));
-    entry.sight = { ...before, total, typing, members: [...others, ...members] };
+    entry.sight = { ...before, total, typing, partial, members: [...others, ...members] };
+    this.#show(entry, entry.sight);
+  }
+
+  /** Sends the requests that are due. */
+  syncAll(): void {
+    for (const entry of this.#entries.values()) this.#sync(entry);
+  }
+
+  #show(entry: Entry, sight: Sight): void {
     entry.error = undefined;
-    this.#link.tell({ room, sight: entry.sight });
+    this.#link.tell({ room: entry.room, sight });
   }
 
   #wishesFor(room: string): Wish[] {
     return [...this.#wishes.values()].flat().filter((wish) => wish.room === room);
-  }
-
-  #syncAll(): void {
-    for (const entry of this.#entries.values()) this.#sync(entry);
   }
 
   // Sends the request that makes an entry match the wishes. Only one is in flight, so that a repeated one cannot
@@ -151,10 +173,12 @@ export class RoomShare {
     }
     if (!wishes.length) return this.#remove(room);
     const now = Date.now();
-    const typingUntil = Math.max(...wishes.map((wish) => (wish.listen ? 0 : (wish.typingUntil ?? 0))));
-    const frame = merge(room, wishes, typingUntil > now);
+    const members = wishes.filter(({ listen = this.#link.listens() }) => !listen);
+    const typingUntil = Math.max(...members.map((wish) => wish.typingUntil ?? 0));
+    const frame = merge(entry, wishes, members, typingUntil > now);
     if (this.#lostAt === undefined || !frame || lasting(frame) === entry.refused) return;
-    if (JSON.stringify(frame) !== JSON.stringify(sent) || (frame.typing && now >= entry.sentAt + RENEW_TYPING)) {
+    const due = !entry.sentAt || (frame.typing && now >= entry.sentAt + RENEW_TYPING);
+    if (due || JSON.stringify(frame) !== JSON.stringify(sent)) {
       entry.sent = frame;
       entry.sentAt = now;
       entry.refused = undefined;
@@ -178,19 +202,23 @@ export class RoomShare {
     entry.asking = true;
     const answered = (err?: PresenceError) => {
       entry.asking = false;
-      if (err && entry.sent && this.#entries.get(entry.room) === entry) this.#fail(entry, err.toJSON());
-      else this.#sync(entry);
+      if (err && entry.sent && this.#entries.get(entry.room) === entry) return this.#fail(entry, err.toJSON());
+      if (!err && entry.error && entry.sight && !entry.broken) this.#show(entry, entry.sight); // the node has kept the entry
+      this.#sync(entry);
     };
     this.#link.request(frame).then(() => answered(), answered);
   }
 
   #fail(entry: Entry, error: Failure): void {
     const { room } = entry;
+    const ofToken = !!entry.sent!.grant && refusesToken(error);
+    entry.renewing = ofToken && !entry.error;
     entry.error = error;
-    entry.broken = true;
+    entry.broken = !ofToken; // the node keeps the entry for a moment, so that the others see no departure
+    entry.sentAt = 0;
     entry.refused = lasting(entry.sent!);
     if (error.retryAfterMs) this.#timers.after(`retry ${room}`, error.retryAfterMs, () => this.#try(entry));
-    this.#link.tell({ room, error });
+    this.#link.tell({ room, error, renewing: entry.renewing });
     this.#sync(entry);
   }
 
@@ -201,19 +229,21 @@ export class RoomShare {
 }
 
 // Returns the request that serves all wishes, or undefined while it has to wait for a grant.
-function merge(room: string, wishes: Wish[], typing: boolean): EnterRoom | undefined {
-  const members = wishes.filter(({ listen }) => !listen);
-  const grant = newest(wishes.map((wish) => wish.grant));
+function merge(entry: Entry, wishes: Wish[], members: Wish[], typing: boolean): Request | undefined {
+  const grant = newest(wishes.map((wish) => wish.grant))?.value;
   if (grant === '') return undefined;
   const size = Math.max(...wishes.map((wish) => wish.size));
   const data = newest(members.map((wish) => wish.data));
-  return { type: 'enterRoom', room, size, data, grant, typing, listen: !members.length };
+  if (data || entry.hasData) entry.dataAt = data?.at ?? Date.now();
+  entry.hasData = !!data;
+  const { room, dataAt } = entry;
+  return { type: 'enterRoom', room, size, data: data?.value, dataAt, grant, typing, listen: !members.length };
 }
 
-function newest<T>(all: (Dated<T> | undefined)[]): T | undefined {
-  return all.reduce((best, one) => (one && (!best || one.at >= best.at) ? one : best), undefined)?.value;
+function newest<T>(all: (Dated<T> | undefined)[]): Dated<T> | undefined {
+  return all.reduce((best, one) => (one && (!best || one.at >= best.at) ? one : best), undefined);
 }
 
-const lasting = (frame: EnterRoom) => JSON.stringify({ ...frame, typing: undefined });
+const lasting = (frame: Request) => JSON.stringify({ ...frame, typing: undefined });
 
 const isTooMany = (error?: Failure) => error?.code === 'subscription_limit' && !error.retryAfterMs;

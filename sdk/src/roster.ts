@@ -12,6 +12,7 @@ interface Lists {
 export class Roster {
   #size: number;
   #sight?: Sight;
+  #total = { shown: 0, held: 0, until: 0 }; // held is that from before the reconnect
   #kept: { member: RoomMember; until: number }[] = [];
 
   constructor(size: number) {
@@ -19,32 +20,42 @@ export class Roster {
   }
 
   take(sight: Sight): void {
-    const { members, total, lostAt, graceMs } = sight;
+    const { members, lostAt, graceMs, partial } = sight;
     if (this.#sight && this.#sight.lostAt !== lostAt) {
       this.#kept.push(...this.#sight.members.map((member) => ({ member, until: lostAt + graceMs })));
+      this.#total = { ...this.#total, held: this.#total.shown, until: lostAt + graceMs };
     }
     const present = new Set(members.map(({ user }) => user));
-    const full = members.length >= this.#size || members.length < total; // the missing ones may be outside the window
-    this.#kept = full ? [] : this.#kept.filter(({ member }) => !present.has(member.user));
+    this.#kept = this.#isFull(sight) && !partial ? [] : this.#kept.filter(({ member }) => !present.has(member.user));
     this.#sight = sight;
   }
 
   clear(): void {
     this.#sight = undefined;
     this.#kept = [];
+    this.#total.until = 0;
   }
 
   /** Returns the view of the user `me`, and until when it holds. It reuses the objects of `before`. Call `take` first. */
-  view(me: string | undefined, before?: Lists): Lists & { total: number; until: number } {
-    const { members, typing, total } = this.#sight!;
+  view(me: string | undefined, before?: Lists): Lists & { total: number; partial?: true; until: number } {
+    const { members, typing, total, partial } = this.#sight!;
     const kept = (this.#kept = this.#kept.filter(({ until }) => until > Date.now()));
     const all = byUser([...members, ...kept.map(({ member }) => member)]);
+    const full = this.#isFull(this.#sight!);
+    const holds = full && partial && this.#total.until > Date.now();
+    this.#total.shown = full ? Math.max(total, holds ? this.#total.held : 0) : total + kept.length;
     return {
       members: reuse(all.slice(0, this.#size), before?.members),
-      total: total + kept.length,
+      total: this.#total.shown,
       typing: reuse(byUser(typing.filter(({ user }) => user !== me)), before?.typing),
-      until: Math.min(...kept.map(({ until }) => until)),
+      ...(partial && { partial }),
+      until: Math.min(holds ? this.#total.until : Infinity, ...kept.map(({ until }) => until)),
     };
+  }
+
+  // Reports whether missing members may be outside the window.
+  #isFull({ members, total }: Sight): boolean {
+    return members.length >= this.#size || members.length < total;
   }
 }
 
@@ -52,6 +63,8 @@ const byUser = (members: RoomMember[]) => members.sort((a, b) => (a.user < b.use
 
 function reuse(members: RoomMember[], before: RoomMember[] = []): RoomMember[] {
   const known = new Map(before.map((member) => [JSON.stringify(member), member]));
-  const list = members.map((member) => known.get(JSON.stringify(member)) ?? member);
+  // The app gets copies, since it may modify them.
+  const texts = members.map((member) => JSON.stringify(member));
+  const list = texts.map((text) => known.get(text) ?? (JSON.parse(text) as RoomMember));
   return list.length === before.length && list.every((member, i) => member === before[i]) ? before : list;
 }

@@ -8,11 +8,12 @@
 
 import { onWire } from './calendar.js';
 import type { Clock } from './clock.js';
-import { errorOf, otherUser, PresenceError } from './errors.js';
+import { errorOf, otherUser, PresenceError, refusesToken } from './errors.js';
 import { closeCodes, nodeErrors, type ClientFrame, type Device, type DeviceKind, type Done, type GroupFrame, type GroupRequest, type Presence, type RoomFrame, type RoomRequest, type ServerFrame, type Source, type Welcome } from './protocol.js';
 import { wireJSON } from './json.js';
 import { Liveness } from './liveness.js';
 import { Place } from './place.js';
+import { Probe } from './probe.js';
 import { Receiver } from './receiver.js';
 import { Requests } from './requests.js';
 import type { Servers } from './servers.js';
@@ -76,17 +77,20 @@ export class Stream {
   #o: StreamOptions;
   #socket?: WebSocket;
   #place = new Place();
+  #probe = new Probe();
   #receiver = new Receiver();
   #requests = new Requests();
   #timers = new Timers<'answer' | 'ping' | 'pump' | 'renew' | 'retry'>();
   #session = '';
   #deviceDue = false;
   #asleep = false;
+  #checked = false; // `check` was called during the present attempt, whose failure may therefore be outdated
   #toldAsleep = false; // the node was last told that the device sleeps
   #token = ''; // the last token that was sent on this connection
   #expiring = false; // the node has warned of that token's end, or has refused it
   #warnedAt = -Infinity;
   #timed = false; // the welcome included the cluster's time, so writes carry a timestamp
+  #datesData = false; // the node takes the age of a member's data
   #liveness = new Liveness();
   #openedAt = 0;
   #tries = 0;
@@ -134,7 +138,7 @@ export class Stream {
   sleep(asleep: boolean): void {
     if (asleep === this.#asleep) return;
     this.#asleep = asleep;
-    this.#tellSleep();
+    if (this.state.status === 'connected') this.#tellSleep();
     this.#pump();
   }
 
@@ -148,6 +152,7 @@ export class Stream {
     this.#requests.add({ type: 'token', token }, Infinity).then(() => this.#o.on.renewed(), (err: PresenceError) => {
       if (own(err)) return;
       if (err.message.includes("another user's")) return this.stop(otherUser());
+      if (this.#o.tokens.current === token && refusesToken(err)) this.#o.tokens.refuse();
       this.#token = '';
       this.#expiring = true;
       this.#planRenewal();
@@ -170,6 +175,7 @@ export class Stream {
   check(): void {
     if (this.state.status === 'waiting') void this.#open();
     else if (this.state.status === 'connected') this.#checkLife();
+    else this.#checked = true;
   }
 
   /**
@@ -207,6 +213,7 @@ export class Stream {
 
   async #open(): Promise<void> {
     this.#timers.clear('retry');
+    this.#checked = false;
     this.#enter({ status: 'connecting', error: this.state.error });
     await this.#dial();
   }
@@ -220,7 +227,10 @@ export class Stream {
       this.#later(errorOf(err, 'no_token'));
       return;
     }
+    const down = this.#probe.needed && !(await this.#probe.answers(servers.present));
     if (this.state.status !== 'connecting') return;
+    if (down) return this.#later(new PresenceError({ code: 'no_answer', message: 'the node does not answer' }));
+    this.#probe.tried();
     let socket: WebSocket;
     try {
       socket = new WebSocket(`${servers.present.replace('http', 'ws')}${this.#place.path}/v1/stream?client=rollcall-js/${version}`, 'rollcall.v1.json');
@@ -239,6 +249,7 @@ export class Stream {
   }
 
   #hello(token: string): void {
+    this.#probe.opened();
     const { endpoint, device } = this.#o;
     const session = this.#session || (this.#o.takesOver && ENDED);
     const resume = session ? { session, ack: this.#receiver.seq } : {};
@@ -254,7 +265,7 @@ export class Stream {
   }
 
   #welcome(welcome: Welcome): void {
-    const { session, resumed, lazyAcks = false, pingAfterMs, watchRate, user, userName, endpoint, url } = welcome;
+    const { session, resumed, lazyAcks = false, pingAfterMs, watchRate, maxRooms, user, userName, endpoint, url } = welcome;
     const now = Date.now();
     this.#openedAt = now;
     this.#place.welcomed();
@@ -263,7 +274,8 @@ export class Stream {
     this.#receiver.inPings = lazyAcks && !!pingAfterMs;
     this.#liveness.announced = welcome;
     this.planCheck();
-    this.#requests.connected(watchRate);
+    this.#requests.connected(watchRate, maxRooms);
+    this.#datesData = !!maxRooms;
     if (!resumed) {
       this.#receiver.restart();
       this.watching.restart();
@@ -271,13 +283,12 @@ export class Stream {
     this.#deviceDue ||= !resumed || this.#toldAsleep || now - this.lostAt > GRACE || this.#o.idle() < now - this.lostAt;
     this.#planRenewal();
     const tenant = TENANT.exec(url)?.[1];
+    if (this.#asleep || this.#toldAsleep) this.#tellSleep(); // before any room is entered
     this.#enter({ status: 'connected', resumed, user, userName, tenant, endpoint, server: this.#o.servers.present });
-    if (this.#asleep || this.#toldAsleep) this.#tellSleep();
     this.useToken(); // it may have changed since the hello
   }
 
   #tellSleep(): void {
-    if (this.state.status !== 'connected') return;
     const asleep = (this.#toldAsleep = this.#asleep);
     this.#send({ type: 'activity', active: false, ...(asleep && { asleep }) });
   }
@@ -391,7 +402,9 @@ export class Stream {
   #send(frame: ClientFrame): void {
     if (this.#socket?.readyState !== 1) return;
     const sentAt = this.#timed && WRITES.includes(frame.type) ? this.#o.clock.next() : undefined;
-    this.#socket.send(wireJSON({ ...frame, sentAt }));
+    const { dataAt } = frame as { dataAt?: number };
+    const dataAgeMs = this.#datesData && dataAt ? Math.max(0, Math.round(Date.now() - dataAt)) : undefined;
+    this.#socket.send(wireJSON({ ...frame, sentAt, dataAt: undefined, dataAgeMs }));
     if ('id' in frame || frame.type === 'hello') this.#expect();
   }
 
@@ -451,7 +464,8 @@ export class Stream {
     const message = name === reason && refusal ? refusal.message : reason ? `${why} (${reason})` : why;
     const err = new PresenceError({ code: name, message, retryAfterMs }, code);
     if (fresh) this.#session &&= ENDED;
-    if (code === 4401) this.#o.tokens.spend();
+    if (code === 4401 && this.#o.tokens.current === this.#token) this.#o.tokens.refuse();
+    else if (code === 4401) this.#o.tokens.spend();
     if (name === 'token_invalid' && this.state.status === 'connected') this.#tries = 0; // a withdrawal is no failed attempt
     if (code === 4401 && this.#o.tokens.stale(err)) return this.#later(err);
     if (code === 4409 && this.#o.servers.changedLately) return this.#countRefusal(err);
@@ -493,7 +507,7 @@ export class Stream {
     const reachedNoNode = err.code === 'no_answer' && this.state.status !== 'connected' && !atLeast;
     if (reachedNoNode && this.#tries >= OUTAGE_TRIES && this.#repeats < OUTAGE_REPEATS) this.#repeats++;
     else this.#tries++;
-    const ms = exactly ?? wait;
+    const ms = exactly ?? (reachedNoNode && this.#checked ? 0 : wait);
     this.#timers.after('retry', ms, () => void this.#open());
     this.#enter({ status: 'waiting', retryAt: Date.now() + ms, error: err });
   }

@@ -114,7 +114,7 @@ export class Tabs {
         this.#close = close;
         if (this.#closed) close();
         held();
-      }));
+      })).catch(() => {}); // WebKit rejects when the page is left
     });
     if (this.#closed) return;
     this.#pings = setInterval(() => this.#asleep || this.send({ do: 'ping' }), PING_EVERY);
@@ -158,7 +158,7 @@ export class Tabs {
   // Waits for a new tab's lock, which is released when that tab is gone.
   #meet(tab: string): void {
     const hub = this.#hub!;
-    if (!hub.knows(tab)) void navigator.locks.request(`${this.#name}:${tab}`, () => hub.gone(tab));
+    if (!hub.knows(tab)) void navigator.locks.request(`${this.#name}:${tab}`, () => hub.gone(tab)).catch(() => {});
   }
 
   #queue(steal = false): void {

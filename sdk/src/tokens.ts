@@ -9,8 +9,14 @@ const NO_IDENTITY = ['exp', 'iat', 'nbf', 'jti', 'sees']; // claims that differ 
 
 type TokenText = string | { access_token: string } | { accessToken: string } | { token: string };
 
+/** Tells a token source why it is called. */
+export interface TokenRequest {
+  /** A node has refused the last token, so one from a cache will not do. */
+  refused: boolean;
+}
+
 /** An access token, with or without `Bearer`; an object or JSON text that holds one; or a response with either. */
-export type TokenSource = () => TokenText | Response | Promise<TokenText | Response>;
+export type TokenSource = (request: TokenRequest) => TokenText | Response | Promise<TokenText | Response>;
 
 interface Claims {
   aud?: string | string[];
@@ -43,6 +49,7 @@ export class Tokens {
   #binding?: Binding;
   #fetch: TokenSource;
   #token = '';
+  #refused?: string; // the last token that a node has refused
   #subject?: string; // of the first token that names one
   #checked?: { claims: string; done: Promise<void> }; // the last claims whose identity was checked
   #renewAt = 0;
@@ -110,7 +117,13 @@ export class Tokens {
     return iat > (own.iat ?? 0) && JSON.stringify(sees) !== JSON.stringify(own.sees);
   }
 
-  /** Discards a refused or expiring token, so that the next `get` fetches a new one. */
+  /** Like `spend`, and tells the source of the refusal until it returns another token. */
+  refuse(): void {
+    this.#refused = this.#token;
+    this.spend();
+  }
+
+  /** Discards an expiring token, so that the next `get` fetches a new one. */
   spend(): void {
     this.#renewAt = 0;
   }
@@ -171,7 +184,7 @@ export class Tokens {
       timer = setTimeout(reject, TIMEOUT, new Error('token() does not answer'));
     });
     try {
-      const token = await Promise.race([tokenOf(this.#fetch), late]);
+      const token = await Promise.race([tokenOf(this.#fetch, { refused: this.#refused === this.#token }), late]);
       const subject = subjectOf(claimsOf(token));
       if (this.#binding && subject && (this.#subject ??= subject) !== subject) throw this.#binding.foreign();
       if (this.#token) this.#keep(token);
@@ -185,8 +198,8 @@ export class Tokens {
   }
 }
 
-async function tokenOf(source: TokenSource): Promise<string> {
-  let given: unknown = await source();
+async function tokenOf(source: TokenSource, request: TokenRequest): Promise<string> {
+  let given: unknown = await source(request);
   const answer = given as Partial<Response> | undefined;
   if (answer?.ok === false) throw new Error(`${answer.url} answered ${answer.status}`);
   if (typeof answer?.text === 'function') given = await answer.text();

@@ -122,6 +122,30 @@ test('without a first token, retry asks again at once and signOut returns', asyn
   assert.equal(client.state.status, 'ended');
 });
 
+test('a retry during an attempt that then fails is not lost', async (t) => {
+  t.mock.method(console, 'warn', () => {});
+  t.mock.method(Math, 'random', () => 0.99);
+  const sockets = [];
+  class Silent {
+    constructor() {
+      sockets.push(this);
+    }
+    close() {}
+  }
+  const client = connect({ server: 'https://one.test', token: () => tokenFor(3600), WebSocket: Silent });
+  t.after(() => client.close());
+  const waits = [];
+  client.on('state', ({ status, retryAt }) => status === 'waiting' && waits.push(retryAt - Date.now()));
+  await settle();
+  client.retry();
+  await settle();
+  sockets[0].onclose({ code: 1006, reason: '' });
+  await until(() => sockets.length === 2);
+  sockets[1].onclose({ code: 1006, reason: '' });
+  await until(() => waits.length === 2);
+  assert.deepEqual(waits.map((ms) => ms > 0), [false, true]);
+});
+
 test('a plain object that token() throws is described without its other fields', async () => {
   const token = () => Promise.reject({ error: 'login_required', refresh_token: 'secret' });
   await assert.rejects(new Api({ server: app.node.url, token }).settings(), { code: 'no_token', message: '{"error":"login_required"}' });

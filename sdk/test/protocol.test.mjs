@@ -112,11 +112,12 @@ async function play() {
   wire.received.push({ type, watch, error: { code: 'not_found', message: 'no group can be deleted here' } });
   await wire.ask({ type: 'unwatchGroup', watch: 'a' });
   await wire.ask({ type: 'activity', active: true });
-  await wire.ask({ type: 'enterRoom', room: 'doc:7', size: 5, data: { name: 'Alice' }, typing: true, listen: false, grant: token });
+  await wire.ask({ type: 'enterRoom', room: 'doc:7', size: 5, data: { name: 'Alice' }, dataAgeMs: 0, typing: true, listen: false, grant: token });
   await wire.frame((f) => f.type === 'room' && f.typing);
   await wire.ask({ type: 'enterRoom', room: 'doc:7', size: 5, listen: true });
   await wire.frame((f) => f.type === 'room' && f.left);
   wire.received.push({ type: 'room', room: 'doc:7', error: { code: 'forbidden', message: 'no grant can end here' } });
+  wire.received.push({ type: 'room', room: 'doc:7', total: 0, partial: true }); // no node can be lost here
   await wire.ask({ type: 'leaveRoom', room: 'doc:7' });
   const api = new Api({ server: node.url, token: () => token });
   const days = [new Date(hour(72)).toLocaleDateString('en', { weekday: 'long', timeZone: 'UTC' }).toLowerCase()];

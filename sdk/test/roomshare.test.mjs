@@ -35,6 +35,27 @@ async function enter(options) {
   return room;
 }
 
+async function reconnect() {
+  script.socket.end(1006);
+  await pass(1000);
+}
+
+// This comes first, because the SDK's dates never go back, and each test sets the clock back.
+test('a reconnect tells of sleep first, and of how old the data is', async () => {
+  script.welcome.maxRooms = 128;
+  await enter({ data: 1 });
+  assert.equal(frames()[0].dataAgeMs, undefined, 'a node of an earlier release gets no age');
+  client.sleep();
+  await pass(2000);
+  await reconnect();
+  const sent = script.frames.filter(({ socket }) => socket === 1);
+  assert.deepEqual(
+    sent.map(({ type }) => type),
+    ['hello', 'activity', 'enterRoom', 'watch'],
+  );
+  assert.equal(sent[2].dataAgeMs, 2500);
+});
+
 test('components share an entry with the largest size and the newest data, which ends with the last', async () => {
   const small = await enter({ size: 1, data: 'old' });
   const large = await enter({ size: 3, data: 'new' });
@@ -148,7 +169,7 @@ test('a grant is awaited, renewed before it expires, and replaced when it is ref
   let n = 0;
   const grant = mock.fn(() => (n++ ? tokenFor(400, n) : Promise.reject(new Error('backend down'))));
   const room = await enter({ grant });
-  assert.deepEqual([room.view.error.message, kinds(), grant.mock.calls[0].arguments], ['backend down', [], ['r']]);
+  assert.deepEqual([room.view.error.message, kinds(), grant.mock.calls[0].arguments[0]], ['backend down', [], 'r']);
   await pass(600);
   sayAll('a');
   await pass(299_000);
@@ -157,10 +178,93 @@ test('a grant is awaited, renewed before it expires, and replaced when it is ref
   assert.deepEqual([n, kinds()], [3, ['enter', 'enter']]);
   say({ error: { code: 'token_invalid', message: 'revoked' } });
   await pass(600);
-  assert.deepEqual([n, kinds().slice(2)], [4, ['leave', 'enter']]);
+  assert.deepEqual([n, kinds().slice(2)], [4, ['enter']]);
   assert.equal(new Set(script.of('enterRoom').map((frame) => frame.grant)).size, 3);
   room.leave();
   enterRoom(client, 'r', { grant: () => new Promise((resolve) => setTimeout(resolve, 100, tokenFor(400))) });
   await pass(200);
-  assert.deepEqual(kinds().slice(4), ['enter'], 'a successor that waits for its grant causes no departure');
+  assert.deepEqual(kinds().slice(3), ['enter'], 'a successor that waits for its grant causes no departure');
+});
+
+test('all rooms are entered again at once', async () => {
+  script.welcome.maxRooms = 128;
+  await reconnect();
+  for (let i = 0; i < 128; i++) enterRoom(client, `r${i}`);
+  await settle();
+  assert.equal(frames().length, 128);
+});
+
+test('a refused grant is replaced, while the view is only stale', async () => {
+  const asked = [];
+  const room = await enter({ grant: (_, { refused }) => `grant${asked.push(refused)}` });
+  await settle();
+  sayAll('ab');
+  say({ error: { code: 'token_invalid', message: 'revoked' } });
+  assert.deepEqual([listed(room), room.view.stale, room.view.error], ['ab 2', true, undefined]);
+  await pass(100);
+  assert.deepEqual(
+    [asked, frames().map(({ grant }) => grant)],
+    [
+      [false, true],
+      ['grant1', 'grant2'],
+    ],
+  );
+  sayAll('ab');
+  assert.equal(room.view.stale, undefined);
+});
+
+test('a refusal shows in the view and the console if the next grant is the same', async () => {
+  const warn = mock.method(console, 'warn', () => {});
+  const room = await enter({ grant: () => 'cached' });
+  await settle();
+  sayAll('ab');
+  say({ error: { code: 'token_invalid', message: 'revoked' } });
+  await pass(100);
+  assert.deepEqual([listed(room), room.view.error.code], [' 0', 'token_invalid']);
+  assert.match(warn.mock.calls[0].arguments[0], /not in the room "r"/);
+});
+
+test('the count of a full window is held while the view is partial', async () => {
+  const room = await enter({ size: 2 });
+  sayAll('ab', 8);
+  await pass(100);
+  await reconnect();
+  say({ complete: true, partial: true, graceMs: 15_000, total: 3, members: [member('b'), member('c')] });
+  assert.deepEqual([listed(room), room.view.partial], ['ab 8', true]);
+  say({ total: 7, members: [member('a')], left: ['c'] });
+  assert.deepEqual([listed(room), room.view.partial], ['ab 7', undefined]);
+});
+
+test('a client that is not present listens until it publishes a device', async () => {
+  client.close();
+  ({ client } = await scripted({ present: false }, script));
+  await enter();
+  await client.publish({ source: 'client', availability: 'Available', activity: 'Available' });
+  await settle();
+  assert.deepEqual(
+    frames().map(({ listen }) => listen),
+    [true, false],
+  );
+});
+
+test('an app that modifies a member does not keep it in the view', async () => {
+  const room = await enter();
+  sayAll('ab');
+  delete room.view.members[0].user;
+  say({ total: 1, left: ['a'] });
+  assert.equal(listed(room), 'b 1');
+});
+
+test('token() is told of a refusal until it returns another token', async () => {
+  client.close();
+  const [cached, asked] = [tokenFor(3600), []];
+  const token = ({ refused }) => (asked.push(refused) < 3 ? cached : tokenFor(3600, 2));
+  ({ client } = await scripted({ token }, script));
+  for (let i = 0; i < 2; i++) {
+    script.socket.end(4401, 'token_invalid');
+    await pass(2000);
+  }
+  client.tokenChanged();
+  await settle();
+  assert.deepEqual(asked, [false, true, true, false]);
 });

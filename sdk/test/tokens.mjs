@@ -29,12 +29,26 @@ function signed(head, claims, seconds, key) {
   return `${text}.${sign('sha256', Buffer.from(text), { key, dsaEncoding: 'ieee-p1363' }).toString('base64url')}`;
 }
 
-/** An issuer after RFC 9068, whose application is the subject `app`. One document is its configuration and its keys. */
-export async function startIssuer() {
+/**
+ * An issuer after RFC 9068, whose application is the subject `app`. One document is its configuration and its keys.
+ * With `signsIn`, it signs every browser in as that user, for the client `rollcall`.
+ */
+export async function startIssuer({ signsIn, scope } = {}) {
   const { privateKey, publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const head = { alg: 'ES256', kid: 'one' };
   const keys = [{ ...publicKey.export({ format: 'jwk' }), ...head }];
-  const server = createServer((_, answer) => answer.end(JSON.stringify({ issuer: url, jwks_uri: `${url}/keys`, keys }))).listen(0, '127.0.0.1');
+  let nonce;
+  const server = createServer((asked, answer) => {
+    const { pathname, searchParams: query } = new URL(asked.url, url);
+    if (pathname === '/authorize') {
+      nonce = query.get('nonce');
+      return answer.writeHead(302, { Location: `${query.get('redirect_uri')}?code=c&state=${query.get('state')}` }).end();
+    }
+    const tokens = () => ({ access_token: token(signsIn, scope), id_token: token(signsIn, undefined, { nonce }), refresh_token: 'r', token_type: 'Bearer' });
+    const endpoints = signsIn && { authorization_endpoint: `${url}/authorize`, token_endpoint: `${url}/token`, id_token_signing_alg_values_supported: [head.alg] };
+    answer.setHeader('Content-Type', 'application/json');
+    answer.end(JSON.stringify(pathname === '/token' ? tokens() : { issuer: url, jwks_uri: `${url}/keys`, keys, ...endpoints }));
+  }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${server.address().port}`;
   const token = (sub, scope, claims) => signed(encode(head), { iss: url, aud: 'rollcall', client_id: 'app', sub, scope, ...claims }, 3600, privateKey);

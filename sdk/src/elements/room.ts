@@ -40,7 +40,7 @@ export class PresenceRoom extends PresenceElement {
   #faces = h('ul', part('faces', { role: 'list' })); // Safari drops the role of a list without bullets
   #typing = h('span', part('typing', { role: 'status' }));
 
-  /** What the others see of the user. Its field `name` is the default name of a face. */
+  /** What the others see of the user. Its field `name` is the name of a face, unless `describe` is set. */
   get data(): unknown {
     return this.#data;
   }
@@ -93,8 +93,9 @@ export class PresenceRoom extends PresenceElement {
     if (!name) return [];
     const max = parseInt(this.getAttribute('max') ?? '');
     const size = max >= 0 ? Math.min(max, MOST_FACES) : FACES;
-    const grant = this.#grant && ((room: string) => this.#grant!(room));
-    this.#room = enterRoom(client, name, { size, grant, listen: this.hasAttribute('listen') }, (view) => {
+    const grant: RoomOptions['grant'] = this.#grant && ((room, request) => this.#grant!(room, request));
+    const listen = this.hasAttribute('listen') || undefined;
+    this.#room = enterRoom(client, name, { size, grant, listen }, (view) => {
       this.#paint();
       this.dispatchEvent(new CustomEvent('change', { detail: view }));
     });
@@ -129,7 +130,8 @@ export class PresenceRoom extends PresenceElement {
   #faceOf(member: RoomMember): { name: string; photo?: string } {
     let face: Face | undefined;
     notify(() => (face = this.#describe?.(member)), undefined);
-    const names = [face?.name, (member.data as Face | null | undefined)?.name, member.userName];
+    const claimed = this.#describe ? undefined : (member.data as Face | null | undefined)?.name;
+    const names = [face?.name, claimed, member.userName];
     const name = names.find((one) => typeof one === 'string' && one.trim()) ?? this.#text('roomSomebody');
     return { name, photo: face?.photo };
   }
