@@ -3,6 +3,7 @@ package people_test
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -48,7 +49,8 @@ func rights() []row {
 		{"POST /v1/ticket", "", watchers + "admin foreign"},
 		{"POST /v1/watch", `{"url":"/trouter/none"}`, watchers + "admin foreign"},
 		{"POST /trouter/none", `{}`, watchers + "admin foreign"},
-		{"GET /v1/room?name=doc", "", "read write admin foreign"},
+		{"GET /v1/room?name=doc", "", "read write admin foreign"}, {"GET /v1/rooms", "", "read write admin foreign"},
+		{"PUT /v1/groups/x", "{", "scim foreign"}, {"PATCH /v1/groups/x", "{", "scim foreign"}, {"DELETE /v1/groups/x", "", "scim foreign"},
 		{"POST /v1/ids", `{"users":["ADA"]}`, anyToken},
 		{"GET /v1/presence?times=true&user=SELF", "", owners + watchers + "admin foreign"},
 		{"GET /v1/presence?times=true&user=ADA", "", watchers + "admin foreign"},
@@ -110,6 +112,9 @@ func rights() []row {
 	return rows
 }
 
+// tenantRights has the routes that change every other answer.
+var tenantRights = []row{{"POST /v1/tenant/resume", "", "admin foreign"}, {"POST /v1/tenant/suspend", "", "admin foreign"}, {"DELETE /v1/tenant", "", "admin foreign"}}
+
 var placeholders = strings.NewReplacer(
 	"SELF", home.String()+"/"+mri(2), "ADA", home.String()+"/"+mri(1), "GUID", guid(1), "GROUP", sales, "TENANT", home.String(),
 )
@@ -167,12 +172,15 @@ func TestEveryCallerHasExactlyTheRightsOfTheTable(t *testing.T) {
 	t.Parallel()
 	n := start(t, unlimited).fill()
 	callers := n.callers()
-	for _, r := range rights() {
+	for _, r := range slices.Concat(rights(), tenantRights) {
 		var got []string
-		for name, token := range callers {
-			if !refusal.MatchString(n.try(r, token)) {
+		for _, name := range slices.Backward(slices.Sorted(maps.Keys(callers))) { // admin is last, since it may end the others' rights
+			if !refusal.MatchString(n.try(r, callers[name])) {
 				got = append(got, name)
 			}
+		}
+		if slices.Contains(tenantRights, r) {
+			n.try(tenantRights[0], callers["admin"])
 		}
 		slices.Sort(got)
 		if want := slices.Compact(slices.Sorted(strings.FieldsSeq(r.allowed))); !slices.Equal(got, want) {
@@ -191,7 +199,7 @@ func TestEveryRouteHasARowOfRights(t *testing.T) {
 	s, err := clientinput.Read("../../")
 	testkit.Must(t, err)
 	covered := func(matches func(method, path string) bool) bool {
-		return slices.ContainsFunc(rights(), func(r row) bool {
+		return slices.ContainsFunc(slices.Concat(rights(), tenantRights), func(r row) bool {
 			method, target, _ := strings.Cut(r.request, " ")
 			path, _, _ := strings.Cut(target, "?")
 			return matches(method, path)

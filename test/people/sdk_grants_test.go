@@ -66,7 +66,7 @@ func TestGoSDKFollowsItsGrants(t *testing.T) {
 	testkit.Eventually(t, "the stale token is refused again and again", func() bool { return c.State().Refusals >= 3 })
 	current.Store(new(granted(2, claims{}, claims{"iat": time.Now().Unix() + 1})))
 	sees(presence.PresenceUnknown)
-	shows("0 members, typing [], error An operator has revoked the token.")
+	shows("0 members, typing [], error The token was revoked or withdrawn.")
 }
 
 func TestGoSDKActsInAllTenants(t *testing.T) {

@@ -21,6 +21,7 @@ type history struct {
 	outages    []outage
 	sightings  [numPeople][numWatchers][numViews]sightings
 	audits     [numWatchers][]audit
+	probes     []probe
 }
 
 func (h *history) end() time.Duration { return time.Duration(len(h.moments)) * tick }

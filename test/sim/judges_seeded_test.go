@@ -52,6 +52,11 @@ func (s *story) audited(complaint string) *story {
 	return s
 }
 
+func (s *story) probed(at int) *story {
+	s.probes = append(s.probes, probe{seconds(at), seconds(at), [numQuiet]bool{false, true}})
+	return s
+}
+
 func TestJudges(t *testing.T) {
 	cutOff := func(node int) func(*moment) { return func(m *moment) { m.nodes[node].side = 1 } }
 	alone := func(node int) func(*moment) { return func(m *moment) { m.nodes[node].alone = true } }
@@ -82,6 +87,8 @@ func TestJudges(t *testing.T) {
 		"a ghost":                          {newStory().leaves(10, closes), score{Failed: 1, Departures: 1, Late: 1, Worst: seconds(75)}},
 		"a view that stays wrong":          {newStory().audited("wrong"), score{Failed: 1, StayWrong: 1}},
 		"a view that is repaired too late": {newStory().audited("wrong").audited(""), score{Failed: 1, Wrong: 1}},
+		"a read that lacks a member":       {newStory().probed(50), score{Failed: 1, Wrong: 1}},
+		"a read across a partition":        {newStory().during(40, 60, cutOff(0)).probed(50), score{}},
 		"a device that is shown again": {
 			newStory().leaves(10, closes).offline(25).shows(40, presence.Busy).offline(41),
 			score{Failed: 1, ShownAgain: 1, Departures: 1, Worst: seconds(1)},

@@ -34,6 +34,7 @@ type judgement struct {
 func judge(h *history) judgement {
 	j := judgement{score: score{Seeds: 1}}
 	j.views(h)
+	j.probes(h)
 	for person := range firstPrivate {
 		j.offlines(h, person)
 	}

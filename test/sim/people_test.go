@@ -86,6 +86,10 @@ func (p *person) connect(endpoint string) {
 		}
 		p.terminal, p.departure, p.room, p.roomData = t, nil, nil, ""
 	})
+	if p.index < numQuiet {
+		room, err := t.EnterRoom(context.Background(), quietRoom, client.RoomOptions{Size: client.CountOnly})
+		p.note("is in the quiet room: %t%s", room != nil, outcome(err))
+	}
 	p.publish()
 	if !p.dice.oneIn(3) {
 		p.useRoom()

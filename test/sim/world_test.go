@@ -68,6 +68,7 @@ func (w *world) play() {
 	for _, p := range w.people {
 		go p.live()
 	}
+	go w.probeRoom()
 	go w.changeGroup(w.dice.split())
 	if w.dice.oneIn(2) {
 		go w.changePolicy(w.dice.split())

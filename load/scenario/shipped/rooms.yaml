@@ -12,5 +12,5 @@ objectives:
   - false_departures == 0
   - denied == 0
   - disconnected == 0
-  # A node sends a room's changes ten times a second.
+  # A change that follows another closely can wait for 100 ms.
   - rooms.p99 <= 250ms

@@ -117,7 +117,8 @@ func init() {
 		unsent[name] = "a group needs a directory: TestClusterHidden watches one while nodes fail"
 	}
 	for _, name := range []string{
-		"GET /v1/room", "enterRoom", "leaveRoom", "room", "data", "typing", "listen", "grant",
+		"GET /v1/room", "GET /v1/rooms", "prefix", "dataAgeMs", "rollcall.v1.EnterRoom.data_age_ms",
+		"enterRoom", "leaveRoom", "room", "data", "typing", "listen", "grant",
 		"rollcall.v1.ClientFrame.enter_room", "rollcall.v1.ClientFrame.leave_room", "rollcall.v1.LeaveRoom.room", "rollcall.v1.EnterRoom.room",
 		"rollcall.v1.EnterRoom.size", "rollcall.v1.EnterRoom.data", "rollcall.v1.EnterRoom.typing", "rollcall.v1.EnterRoom.listen", "rollcall.v1.EnterRoom.grant",
 	} {
@@ -130,6 +131,11 @@ func init() {
 		"link", "text", "code", "partial", "since",
 	} {
 		unsent[name] = "it needs a connector's key: the tests of cmd/node send it to several nodes"
+	}
+	for _, name := range []string{
+		"PUT /v1/groups/{id}", "PATCH /v1/groups/{id}", "DELETE /v1/groups/{id}", "members", "POST /v1/tenant/suspend", "POST /v1/tenant/resume", "DELETE /v1/tenant",
+	} {
+		unsent[name] = "it would change the tenant under all other calls: test/people sends it to several nodes"
 	}
 	for _, name := range []string{"GET /v1/company", "GET /admin/v1/company", "PATCH /admin/v1/company", "logo", "chat"} {
 		unsent[name] = "only operators change a company: TestClusterOrder does"

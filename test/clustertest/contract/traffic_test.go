@@ -146,10 +146,11 @@ func frames(c *client) {
 	s.do(`{"type":"watchGroup","id":9,"watch":"a","group":"*"}`)
 	s.do(`{"type":"unwatchGroup","id":10,"watch":"a"}`)
 	s.do(`{"type":"activity","id":11,"active":true}`)
-	s.send(`{"type":"enterRoom","room":"a","size":5,"data":{"colour":"red"},"typing":true,"listen":false,"grant":"` + c.token("bob") + `"}`)
+	s.send(`{"type":"enterRoom","room":"a","size":5,"data":{"colour":"red"},"dataAgeMs":5,"typing":true,"listen":false,"grant":"` + c.token("bob") + `"}`)
 	for s.next("room")["typing"] == nil {
 	}
 	c.call(200, "app", "GET /v1/room?name=a", "")
+	c.call(200, "app", "GET /v1/rooms?prefix=a&follow=false&client=test", "")
 	s.send(`{"type":"enterRoom","id":12,"room":"a","size":5,"listen":true}`)
 	s.next("done")
 	s.do(`{"type":"leaveRoom","id":13,"room":"a"}`)
@@ -196,6 +197,11 @@ func tenantRoutes(c *client) {
 	c.call(200, "app", "POST /v1/users/8:orgid:00000000-0000-4000-8000-000000000100/withdraw?issuedBefore=2020-01-01T00:00:00Z", "")
 	c.call(200, "app", "POST /v1/users/8:orgid:00000000-0000-4000-8000-000000000100/revoke", "")
 	c.call(200, "operator", "POST /admin/v1/keys?name=backend&scope=changes&allTenants=true", "")
+	c.call(200, "app", "PUT /v1/groups/team:1", `{"name":"Team","members":["`+alice+`"]}`)
+	c.call(200, "app", "PATCH /v1/groups/team:1", `{"name":"Team","add":[],"remove":["`+alice+`"]}`)
+	c.call(204, "app", "DELETE /v1/groups/team:1", "")
+	c.call(200, "app", "POST /v1/tenant/suspend", "")
+	c.call(200, "app", "POST /v1/tenant/resume", "")
 }
 
 func refusals(c *client) {

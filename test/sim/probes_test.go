@@ -1,0 +1,56 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"rollcall/client"
+)
+
+// quietRoom has only the first numQuiet people, who never leave it, and no viewer. So most reads open it anew at their node.
+const (
+	quietRoom = "doc:8"
+	numQuiet  = 2
+)
+
+// probe is a read of quietRoom that was answered, and did not say that it may lack members.
+type probe struct {
+	began, ended time.Duration
+	listed       [numQuiet]bool
+}
+
+// probeRoom reads quietRoom at one node after another, also during faults.
+func (w *world) probeRoom() {
+	for turn := 0; ; turn++ {
+		time.Sleep(1300 * time.Millisecond)
+		var node *member
+		w.locked(func() { node = w.nodes[turn%len(w.nodes)] })
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+		p := probe{began: w.now()}
+		got, err := w.api(w.tenant.appToken, node.url()).Room(ctx, quietRoom)
+		if cancel(); err != nil || got.Partial {
+			continue
+		}
+		for i := range p.listed {
+			p.listed[i] = slices.ContainsFunc(got.Members, func(m client.RoomMember) bool { return m.User == w.people[i].id })
+		}
+		p.ended = w.now()
+		w.locked(func() { w.history.probes = append(w.history.probes, p) })
+	}
+}
+
+// probes is the judge of first answers: outside a partition, one has every member whose device has stayed connected.
+func (j *judgement) probes(h *history) {
+	for _, p := range h.probes {
+		divided := h.last(p.ended, func(m *moment) bool {
+			return slices.ContainsFunc(m.nodes[:], func(n nodeState) bool { return n.side != 0 || n.alone })
+		})
+		for person, listed := range p.listed {
+			if !listed && p.began-divided > recovery && p.began-h.lastGap(person, p.ended) > delivery {
+				j.report(&j.Wrong, finding{item{inRoom, person}, "NOT KNOWN YET", p.ended, 0, fmt.Sprintf("is missing from a read of %s", quietRoom)})
+			}
+		}
+	}
+}
