@@ -75,7 +75,7 @@ func (f *frame) Fields() []string {
 	case typeUnwatchGroup:
 		own = "watch"
 	case typeEnterRoom:
-		own = "room size data typing listen grant"
+		own = "room size data dataAgeMs typing listen grant"
 	case typeLeaveRoom:
 		own = "room"
 	case typeAck, typePing:
