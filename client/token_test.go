@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	errRevoked = &client.Error{Code: "token_invalid", Text: "An operator has revoked the token."}
+	errRevoked = &client.Error{Code: "token_invalid", Text: "The token was revoked or withdrawn."}
 	expiring   = &messages.ServerFrame{Frame: &messages.ServerFrame_Notice{Notice: &messages.Notice{Code: "token_expiring", AfterMs: 30_000}}}
 )
 

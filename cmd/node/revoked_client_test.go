@@ -16,7 +16,7 @@ func TestClientCommandsEndWithARevokedToken(t *testing.T) {
 	defer wg.Wait()
 	for _, args := range [][]string{{"watch", aliceAddress}, {"publish", "--source", "client", "--availability", "Busy"}} {
 		args = append(args, "--server", n.url, "--token", n.token(aliceAddress))
-		wg.Go(func() { n.programSays("has revoked the token.*failed$", args...) })
+		wg.Go(func() { n.programSays("token was revoked or withdrawn.*failed$", args...) })
 	}
 	testkit.Eventually(t, "both commands are connected", func() bool {
 		listed, _ := n.run("connections")

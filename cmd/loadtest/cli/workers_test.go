@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -190,6 +191,9 @@ func TestReportIsWrittenWhenTheTerminalIsGone(t *testing.T) {
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "report")
 	c := exec.Command(os.Args[0], stand(t).args("run", scenarioFile(t, small), "--duration", "100s", "--report", base)...)
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // or the process would ignore the signal when the tests run under nohup
+	defer signal.Stop(hangups)
 	pipe, err := c.StdoutPipe()
 	testkit.Must(t, errors.Join(err, c.Start()))
 	for text, b := "", make([]byte, 100); !strings.Contains(text, "\nload "); {
