@@ -137,6 +137,9 @@ func init() {
 	} {
 		unsent[name] = "it would change the tenant under all other calls: test/people sends it to several nodes"
 	}
+	for _, name := range []string{"tenant", "suspended", "erased", "more"} {
+		unsent[name] = "of the answer about a tenant: nodes set it"
+	}
 	for _, name := range []string{"GET /v1/company", "GET /admin/v1/company", "PATCH /admin/v1/company", "logo", "chat"} {
 		unsent[name] = "only operators change a company: TestClusterOrder does"
 	}

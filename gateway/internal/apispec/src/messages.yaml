@@ -512,7 +512,7 @@ components:
       type: object
       description: A line of a stream of rooms. It has either type or error, which ends the stream.
       properties:
-        type: {type: string, enum: [enter, leave, ready], description: ready follows those who were there at the start. It is repeated when partial changes.}
+        type: {type: string, x-extensible-enum: [enter, leave, ready], description: ready follows those who were there at the start. It is repeated when partial changes.}
         room: *roomName
         member: *roomMember
         partial: *partial
