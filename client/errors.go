@@ -72,6 +72,7 @@ type ending struct {
 	final   bool
 	failed  bool // counts towards maxFailures, at which the client ends
 	refused bool // the node has refused the token
+	stay    bool // the node works, and has ended a connection only because of its token
 	fresh   bool // start a new session instead of resuming
 	wait    time.Duration
 }

@@ -168,7 +168,8 @@ func (c *Client) route(e ending, h *hint, tries int) time.Duration {
 		g.follow(h.to)
 		return wait
 	}
-	from.asks = now.Add(e.wait)
-	g.next(now)
+	if from.asks = now.Add(e.wait); !e.stay {
+		g.next(now)
+	}
 	return wait + max(g.present().asks.Sub(now), 0)
 }

@@ -359,3 +359,19 @@ func TestPostTriesTheNextAddress(t *testing.T) {
 		}
 	})
 }
+
+func TestClientStaysAtANodeThatOnlyWantsANewToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newNetwork(t, "a", "b")
+		cfg := w.config("a", "b")
+		changingToken(&cfg, "t")
+		w["a"].start(cfg)
+		p, _ := w["a"].welcomed("s1", false)
+		time.Sleep(time.Second)
+		began := time.Now()
+		p.fail(0, errRevoked)
+		p.close(4401)
+		w["a"].welcomed("s1", true)
+		at(t, began, time.Second, "connected again")
+	})
+}

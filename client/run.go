@@ -60,6 +60,7 @@ func (c *Client) run() {
 			e = ending{failed: true}
 		}
 		if e.refused {
+			e.stay = lasted > 0
 			refusals++
 		}
 		if e.failed || e.refused && c.cfg.hasStaticToken() {

@@ -80,15 +80,16 @@ export class Servers {
 
   /**
    * Chooses the next address and returns the ms to wait before connecting. `waitMs` is the delay that the current node
-   * has asked for.
+   * has asked for. `works` keeps the current node, which has ended a connection only because of its token.
    */
-  next(tries: number, waitMs = 0): number {
+  next(tries: number, waitMs = 0, works = false): number {
     const before = this.present;
     const hint = this.#hint;
     this.#hint = undefined;
     let wait = hint?.delay ?? 0;
     if (!hint || tries > 0) wait += backoff(tries);
     if (hint?.url) this.use(hint.url);
+    else if (works) wait += waitMs;
     else {
       this.#notBefore.set(before, Date.now() + waitMs);
       this.#hinted = undefined;

@@ -503,7 +503,7 @@ export class Stream {
     }
     if (this.state.status !== 'connected') this.#place.failed();
     this.#release();
-    const wait = this.#o.servers.next(this.#tries, atLeast);
+    const wait = this.#o.servers.next(this.#tries, atLeast, err.closeCode === 4401 && this.state.status === 'connected');
     const reachedNoNode = err.code === 'no_answer' && this.state.status !== 'connected' && !atLeast;
     if (reachedNoNode && this.#tries >= OUTAGE_TRIES && this.#repeats < OUTAGE_REPEATS) this.#repeats++;
     else this.#tries++;

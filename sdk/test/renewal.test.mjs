@@ -54,6 +54,16 @@ test('withdrawals in a row do not lengthen the wait', async () => {
   client.close();
 });
 
+test('a client stays at a node that only wants a new token', async () => {
+  const { client, script } = await scripted({ server: ['https://one.test', 'https://two.test'], token: () => own() });
+  const { server } = client.state;
+  script.socket.say({ type: 'error', ...revoked });
+  script.socket.end(4401, revoked.code);
+  await pass(1100);
+  assert.deepEqual([client.state.status, client.state.server], ['connected', server]);
+  client.close();
+});
+
 test('a token that was never right ends the client at the third refusal', async () => {
   const { client } = await scripted({ token: () => own() }, Object.assign(new Script(), { refusal: invalid }));
   await pass(2000);
