@@ -23,7 +23,7 @@ func (x *watcher) audit() {
 		if w.now()-since < recovery-auditEvery {
 			continue
 		}
-		own, app := w.api(x.token, gateway.url()), w.api(w.tenant.appToken, gateway.url())
+		own, app := w.api(w.tenant.userToken(x.guid), gateway.url()), w.api(w.tenant.appToken, gateway.url())
 		for before := x.look(own, app); ; {
 			x.follow(before)
 			after := x.look(own, app)

@@ -53,6 +53,12 @@ func (p *person) live() {
 	if p.index >= firstPrivate {
 		go p.restrict(d.split())
 	}
+	switch p.index {
+	case withPhone:
+		p.carryPhone(d.split())
+	case withGrant:
+		go w.withdrawTokens(d.split(), p.account, p.note)
+	}
 	for endpoint := "laptop"; ; {
 		p.connect(endpoint)
 		if p.index < numSteady || p.index >= numPeople-2 {
@@ -79,7 +85,11 @@ func (p *person) live() {
 func (p *person) connect(endpoint string) {
 	w := p.world
 	p.note("opens the %s", endpoint)
-	t := w.newTerminal(client.Config{Token: client.StaticToken(p.token), Endpoint: endpoint}, p.dice.IntN(len(w.servers)), p.note)
+	c := client.Config{Token: client.StaticToken(p.token), Endpoint: endpoint}
+	if p.index == withGrant {
+		c.Token = w.tenant.tokens(p.account, time.Hour)
+	}
+	t := w.newTerminal(c, p.dice.IntN(len(w.servers)), p.note)
 	p.change(func() {
 		if p.departure != nil {
 			p.departure.until = w.now()
@@ -91,7 +101,7 @@ func (p *person) connect(endpoint string) {
 		p.note("is in the quiet room: %t%s", room != nil, outcome(err))
 	}
 	p.publish()
-	if !p.dice.oneIn(3) {
+	if !p.dice.oneIn(3) || p.index == withPhone || p.index == withGrant {
 		p.useRoom()
 	}
 }
@@ -123,8 +133,12 @@ func (p *person) useRoom() {
 	data, err := fmt.Sprint(number), error(nil)
 	switch {
 	case p.room == nil:
+		o := client.RoomOptions{Data: number, Size: client.CountOnly}
+		if p.index == withGrant {
+			o.Grant = p.world.tenant.tokens(p.account, grantLife, roomName)
+		}
 		err = attempt(func(ctx context.Context) (err error) {
-			p.room, err = p.terminal.EnterRoom(ctx, roomName, client.RoomOptions{Data: number, Size: client.CountOnly})
+			p.room, err = p.terminal.EnterRoom(ctx, roomName, o)
 			return err
 		})
 	case leaves:

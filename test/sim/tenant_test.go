@@ -39,21 +39,26 @@ func newTenant() *tenant {
 	}
 	t.appToken = t.sign(map[string]any{
 		"sub": devissuer.DemoApp, "idtyp": "app",
-		"roles": []string{"Presence.Read.All", "Presence.Policy.ReadWrite.All", "Directory.Read.All", "Directory.ReadWrite.All"},
+		"roles": []string{"Presence.Read.All", "Presence.ReadWrite.All", "Presence.Policy.ReadWrite.All", "Directory.Read.All", "Directory.ReadWrite.All"},
 	})
 	return t
 }
 
-func (t *tenant) sign(claims map[string]any) string {
+func (t *tenant) sign(claims map[string]any) string { return t.signFor(time.Hour, claims) }
+
+func (t *tenant) signFor(life time.Duration, claims map[string]any) string {
 	claims["tid"], claims["azp"] = devissuer.HomeTenant.String(), devissuer.DemoApp
-	return must(t.signer.Sign(signer.Token{Issuer: issuerName, Audience: node.Audience, Issued: time.Now(), Life: time.Hour}, claims))
+	return must(t.signer.Sign(signer.Token{Issuer: issuerName, Audience: node.Audience, Issued: time.Now(), Life: life}, claims))
 }
 
 // newAccount returns a user in a random shard, whose id ends with the given number.
 func (t *tenant) newAccount(d dice, number int) account {
 	guid := fmt.Sprintf("%08x-6c1f-4f0e-a9be-%012d", d.Uint32(), number)
-	claims := map[string]any{"sub": guid, "oid": guid, "idtyp": "user", "scp": "Presence.Read.All Presence.ReadWrite"}
-	return account{guid, "8:orgid:" + guid, t.sign(claims)}
+	return account{guid, "8:orgid:" + guid, t.userToken(guid)}
+}
+
+func (t *tenant) userToken(guid string) string {
+	return t.sign(map[string]any{"sub": guid, "oid": guid, "idtyp": "user", "scp": "Presence.Read.All Presence.ReadWrite"})
 }
 
 func (t *tenant) verifier() *auth.Verifier {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"rollcall/client"
 	"rollcall/presence"
@@ -55,11 +56,16 @@ func (w *world) indexOf(user string) int {
 func (x *watcher) open() {
 	w, ctx := x.world, context.Background()
 	c := client.Config{Token: client.StaticToken(x.token), Endpoint: "screen", OnChange: x.showPresence}
+	listen := client.RoomOptions{Listen: true}
+	if x.index == grantedWatcher {
+		c.Token, listen.Grant = w.tenant.tokens(x.account, time.Hour), w.tenant.tokens(x.account, grantLife, roomName)
+		go w.withdrawTokens(x.dice.split(), x.account, x.note)
+	}
 	t := w.newTerminal(c, x.index%len(w.servers), x.note)
 	w.locked(func() { x.terminal = t })
 	check(t.Watch(ctx, w.userIDs()...))
 	group := must(t.WatchGroup(ctx, w.tenant.group, client.Window{Size: numPeople}))
-	room := must(t.EnterRoom(ctx, roomName, client.RoomOptions{Listen: true}))
+	room := must(t.EnterRoom(ctx, roomName, listen))
 	go func() {
 		for v := range group.Views() {
 			x.showGroup(v)
