@@ -125,9 +125,16 @@ func (i *Issuer) Token(_ context.Context, user int32) (string, error) {
 
 // Administrator signs a token that may change the tenant's policy.
 func (i *Issuer) Administrator(tenant string) (string, error) {
-	return i.sign(map[string]any{
-		"tid": tenant, "azp": "loadtest", "idtyp": "app", "roles": []string{"Presence.Policy.ReadWrite.All"},
-	})
+	return i.application(tenant, "Presence.Policy.ReadWrite.All")
+}
+
+// Reader signs a token of an application that may read the tenant's presence and rooms.
+func (i *Issuer) Reader(tenant string) (string, error) {
+	return i.application(tenant, "Presence.Read.All")
+}
+
+func (i *Issuer) application(tenant, role string) (string, error) {
+	return i.sign(map[string]any{"tid": tenant, "azp": "loadtest", "idtyp": "app", "roles": []string{role}})
 }
 
 func (i *Issuer) sign(claims map[string]any) (string, error) {

@@ -27,7 +27,7 @@ func (r *Run) disconnectedDevices() int {
 // the watches last: that is slow, and a publish answered in the meantime may not have been delivered yet.
 func (r *Run) missing() (unanswered []time.Time, lost int) {
 	unanswered = r.ledger.Unanswered()
-	return unanswered, r.lost() + r.wrongViews() + r.wrongRooms()
+	return unanswered, r.lost() + r.wrongViews() + r.wrongRooms() + r.wrongBackends()
 }
 
 // lost counts the watches (pairs of device and watched user) that lack the latest state. All watches of a disconnected

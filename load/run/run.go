@@ -103,6 +103,7 @@ type Run struct {
 	pingers  chan *pinger
 	company  *page.Company // nil if there are no pages
 	crowd    *crowd.Crowd  // nil if there are no rooms
+	backends []*backend
 	router   router
 	closed   *closedLoop
 	arriving chan struct{} // semaphore for first logins in progress; nil if they are not limited
@@ -250,6 +251,9 @@ func (r *Run) play(ctx context.Context) error {
 		if err := r.importDirectory(ctx); err != nil {
 			return err
 		}
+	}
+	if err := r.startBackends(); err != nil {
+		return err
 	}
 	r.readLiveMemory(ctx, 0)
 	r.enter(Connecting)

@@ -112,7 +112,7 @@ func (p *parser) rooms(r *Rooms) fields {
 		"share":  p.number(&r.Share, 0, 1),
 		"size":   p.integer(&r.Size, 2, 1500), // moves must not fill a room, which takes 2,000
 		"typing": p.number(&r.Typing, 0, 1e6),
-		"moves":  p.number(&r.Moves, 0, 1e6),
+		"moves":  p.number(&r.Moves, 0, 1e6), "followed": p.boolean(&r.Followed),
 	}
 }
 

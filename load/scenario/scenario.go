@@ -54,6 +54,8 @@ type Rooms struct {
 	Size   int     // members of a room at the beginning
 	Typing float64 // starts and stops of typing a second, of all members together
 	Moves  float64 // moves to another room a second, likewise
+	// Followed gives each tenant an application that follows who enters and leaves.
+	Followed bool
 }
 
 // Slow gives the shares of all devices that simulate slow consumers.

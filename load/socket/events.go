@@ -43,11 +43,25 @@ const silence = 60 * time.Second
 // DialEvents opens an event stream. It uses source as the local address, unless that is the zero value. ctx limits
 // opening the stream but not later reads. If the server refuses, the error is a *Refused.
 func DialEvents(ctx context.Context, to Target, source netip.Addr, s Stream) (*Events, error) {
+	headers := "Accept: text/event-stream\r\nAuthorization: Bearer " + s.Token + "\r\n"
+	if s.Last != "" {
+		headers += "Last-Event-ID: " + s.Last + "\r\n"
+	}
+	query := url.Values{"endpoint": {s.Endpoint}, "device": {s.Device}}
+	return dialStream(ctx, to, source, "/v1/events?"+query.Encode(), headers)
+}
+
+// DialRooms is like DialEvents for the stream of those who enter and leave a tenant's rooms. Read it with ReadLine.
+func DialRooms(ctx context.Context, to Target, token string) (*Events, error) {
+	return dialStream(ctx, to, netip.Addr{}, "/v1/rooms?follow=true", "Authorization: Bearer "+token+"\r\n")
+}
+
+func dialStream(ctx context.Context, to Target, source netip.Addr, path, headers string) (*Events, error) {
 	raw, stop, err := connect(ctx, to, source)
 	if err != nil {
 		return nil, err
 	}
-	e, err := ask(ctx, raw, to, s)
+	e, err := ask(ctx, raw, to, path, headers)
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -57,18 +71,12 @@ func DialEvents(ctx context.Context, to Target, source netip.Addr, s Stream) (*E
 	return e, nil
 }
 
-func ask(ctx context.Context, raw net.Conn, to Target, s Stream) (*Events, error) {
+func ask(ctx context.Context, raw net.Conn, to Target, path, headers string) (*Events, error) {
 	raw, err := secured(ctx, raw, to)
 	if err != nil {
 		return nil, err
 	}
-	query := url.Values{"endpoint": {s.Endpoint}, "device": {s.Device}}
-	request := "GET " + to.prefix + "/v1/events?" + query.Encode() + " HTTP/1.1\r\nHost: " + to.host +
-		"\r\nAccept: text/event-stream\r\nAuthorization: Bearer " + s.Token + "\r\n"
-	if s.Last != "" {
-		request += "Last-Event-ID: " + s.Last + "\r\n"
-	}
-	if _, err := io.WriteString(raw, request+"\r\n"); err != nil {
+	if _, err := io.WriteString(raw, "GET "+to.prefix+path+" HTTP/1.1\r\nHost: "+to.host+"\r\n"+headers+"\r\n"); err != nil {
 		return nil, err
 	}
 	r := bufio.NewReaderSize(raw, readBuffer)
@@ -88,7 +96,7 @@ func (e *Events) Read() (Event, error) {
 	var got Event
 	e.data = e.data[:0]
 	for {
-		line, err := e.line()
+		line, err := e.ReadLine()
 		if err != nil {
 			return got, err
 		}
@@ -111,8 +119,8 @@ func (e *Events) Read() (Event, error) {
 	}
 }
 
-// line returns the next line without its line ending. The result is valid until the next read.
-func (e *Events) line() ([]byte, error) {
+// ReadLine returns the next line without its line ending. The result is valid until the next read.
+func (e *Events) ReadLine() ([]byte, error) {
 	if err := e.raw.SetReadDeadline(time.Now().Add(silence)); err != nil {
 		return nil, err
 	}

@@ -363,7 +363,7 @@ name: small-rooms
 duration: 3s
 settle: 30s
 population: {users: 80, tenants: 2, team: 1, contacts: {median: 0}}
-rooms: {share: 0.8, size: 6, typing: 24, moves: 8}
+rooms: {share: 0.8, size: 6, typing: 24, moves: 8, followed: true}
 clients: {json: 0.5}
 connect: {over: 200ms}
 activity: {kind: rate, rate: 10}

@@ -28,7 +28,7 @@ duration: 4s
 settle: 4s
 population: {users: 36, tenants: 2, team: 4, pages: 0.5, contacts: {median: 8}}
 connect: {over: 0s}
-rooms: {share: 1, size: 6, typing: 8, moves: 2}
+rooms: {share: 1, size: 6, typing: 8, moves: 2, followed: true}
 activity: {kind: rate, rate: 8, pause: 2s, input_every: 1m}
 objectives: [lost == 0, reordered == 0, denied == 0, false_departures == 0]
 `
@@ -127,8 +127,8 @@ func TestWorkersShareOneTestWithPagesAndRooms(t *testing.T) {
 			t.Errorf("got %+v", m)
 		}
 	}
-	if len(o.Members) != 3 || sockets != 36 {
-		t.Errorf("got %+v, want three members with 36 sockets", o.Members)
+	if len(o.Members) != 3 || sockets != 38 {
+		t.Errorf("got %+v, want three members with the sockets of 36 devices and 2 backends", o.Members)
 	}
 	if tenants := fetchText(t, n.Admin+"/admin/v1/tenants"); strings.Contains(tenants, `"people":1`) {
 		t.Errorf("a directory is left: %s", tenants)

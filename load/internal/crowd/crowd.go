@@ -33,8 +33,11 @@ type Member struct {
 	view   view
 }
 
-// span is a range of room numbers.
-type span struct{ first, count int }
+// span is the range of a tenant's room numbers.
+type span struct {
+	tenant       string
+	first, count int
+}
 
 // stay is the truth about a member. It is immutable, so that other members' devices can read it.
 type stay struct {
@@ -57,7 +60,7 @@ func New(users []identity.User, members, size int, random *rand.Rand) *Crowd {
 	for _, u := range users {
 		own := tenants[u.Tenant]
 		delete(tenants, u.Tenant)
-		rooms := &span{first, (len(own) + size - 1) / size}
+		rooms := &span{u.Tenant, first, (len(own) + size - 1) / size}
 		for i, m := range own {
 			m.rooms = rooms
 			m.stay.Store(&stay{room: first + i/size})

@@ -3,7 +3,7 @@ name: rooms
 about: 500 of 1,000 people are in rooms of ten, where they type and move
 duration: 20s
 population: {users: 1000}
-rooms: {share: 0.5, size: 10, typing: 50, moves: 5}
+rooms: {share: 0.5, size: 10, typing: 50, moves: 5, followed: true}
 clients: {json: 0.5, pings: true}
 activity: {kind: rate, rate: 10}
 storms: [{at: 10s, share: 0.2, away: 1s, spread: 1s}]

@@ -1,0 +1,86 @@
+package run
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"rollcall/internal/base/pause"
+	"rollcall/load/identity"
+	"rollcall/load/internal/crowd"
+	"rollcall/load/socket"
+)
+
+// backend is an application that follows the rooms of a tenant.
+type backend struct {
+	mu   sync.Mutex
+	view *crowd.Backend
+}
+
+// followAgain is the time after which a backend replaces a stream that has ended.
+const followAgain = time.Second
+
+var errNoBackends = errors.New("rooms.followed needs tokens of applications, which only the load tester's own issuer signs")
+
+// startBackends has the rooms of each tenant followed until the run ends, if the scenario asks for that.
+func (r *Run) startBackends() error {
+	if r.crowd == nil || !r.cfg.Scenario.Rooms.Followed {
+		return nil
+	}
+	issuer, ok := r.cfg.Identity.(*identity.Issuer)
+	if !ok {
+		return errNoBackends
+	}
+	for i, view := range r.crowd.Backends() {
+		b := &backend{view: view}
+		r.backends = append(r.backends, b)
+		r.wg.Go(func() {
+			for turn := i; r.ctx.Err() == nil; turn++ {
+				_ = b.follow(r.ctx, r.cfg.Targets[turn%len(r.cfg.Targets)], issuer) // a backend without a stream counts as lost
+				_ = pause.For(r.ctx, followAgain)                                   // the loop ends with r.ctx
+			}
+		})
+	}
+	return nil
+}
+
+// follow reads one stream to its end.
+func (b *backend) follow(ctx context.Context, from socket.Target, issuer *identity.Issuer) error {
+	token, err := issuer.Reader(b.view.Tenant)
+	if err != nil {
+		return err
+	}
+	dialing, cancel := context.WithTimeout(ctx, dialTime)
+	defer cancel()
+	stream, err := socket.DialRooms(dialing, from, token)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { _ = stream.Close() })()
+	for err == nil {
+		var line []byte
+		line, err = stream.ReadLine()
+		b.mu.Lock()
+		if err == nil {
+			err = b.view.Apply(line)
+		}
+		if err != nil {
+			b.view.Reset()
+		}
+		b.mu.Unlock()
+	}
+	return errors.Join(err, stream.Close())
+}
+
+// wrongBackends counts the backends whose view differs from the truth.
+func (r *Run) wrongBackends() (n int) {
+	for _, b := range r.backends {
+		b.mu.Lock()
+		if !b.view.Right() {
+			n++
+		}
+		b.mu.Unlock()
+	}
+	return n
+}
