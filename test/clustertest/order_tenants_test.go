@@ -16,8 +16,18 @@ var withdrawals = rowSubject{
 	rule: finalRule, withdraws: true,
 }
 
+var suspensions = rowSubject{prepare: ownTenant, read: withdrawals.read, rule: anyNodeRule, withdraws: true}
+
 var withdrawalKinds = []*valueKind{
 	withdrawals.inTurn("withdrawal of tokens", withdrawBefore(-24*time.Hour, accepted), withdrawBefore(30*time.Second, notAccepted)),
+	suspensions.inTurn("suspension of a tenant", changeTenant("resume", accepted), changeTenant("suspend", notAccepted),
+		changeTenant("resume", accepted), changeTenant("suspend", notAccepted)),
+}
+
+func changeTenant(verb, shows string) rowWrite {
+	return rowWrite{verb, always(shows), func(ctx context.Context, w *orderWriter) error {
+		return w.call(ctx, http.MethodPost, w.at.url("/v1/tenant/"+verb), nil, nil)
+	}}
 }
 
 // withdrawBefore withdraws the tokens that were issued before the present time plus offset.

@@ -18,7 +18,7 @@ const root = path.join(import.meta.dirname, '../../..');
 const example = path.join(root, 'examples/own-users');
 const names = (await readdir(example)).filter((name) => /\.(ts|html|json|yaml)$/.test(name));
 const sources = await Promise.all(names.map((name) => readFile(path.join(example, name), 'utf8')));
-const guide = await readFile(path.join(root, 'docs/own-users.md'), 'utf8');
+const [guide] = (await readFile(path.join(root, 'docs/own-users.md'), 'utf8')).split('## With a sign-in service');
 const blocks = [...guide.matchAll(/```(?<language>\w+)\n(?<code>.*?)```/gs)].map((match) => match.groups);
 
 // The program, the SDK and the packages are there already. So `go build` only installs a script that runs the program.
@@ -124,11 +124,12 @@ browserTest('the guide for own users works as it is written', async (t) => {
   const changed = new Set(feed.filter(({ item }) => item).map((line) => `${line.tenantName} ${line.item.userName}`));
   assert.deepEqual([...changed].sort(), ['acme 1', 'acme 2', 'acme 4', 'globex 2']);
 
-  // Only the default policy hides Finn from a token without a grant.
+  // Only the default policy hides Finn from a token that may see everybody.
   const { tenant } = feed.find(({ tenantName }) => tenantName === 'globex');
-  const ungranted = await shell(`token=$("${rollcall}" token sign --secret-file token.secret '{"org":"acme","sub":"1"}')
+  const claims = '{"org":"acme","sub":"1","scope":"Presence.Read.All"}';
+  const wide = await shell(`token=$("${rollcall}" token sign --secret-file token.secret '${claims}')
     curl -s "http://127.0.0.1:8080/v1/presence?user=2,${tenant}/2" -H "Authorization: Bearer $token"`);
-  const statuses = JSON.parse(ungranted).items.map(({ availability }) => availability);
+  const statuses = JSON.parse(wide).items.map(({ availability }) => availability);
   assert.deepEqual(statuses, ['Busy', 'PresenceUnknown']);
 
   // A badge is also unknown while its page reconnects, so each page must show another user again.
@@ -144,5 +145,6 @@ browserTest('the guide for own users works as it is written', async (t) => {
   await hasFaces(ada, 'Ada', 'Ben');
   await ben.getByLabel('Status', { exact: true }).selectOption('Appear offline');
   await hasFaces(ada, 'Ada');
+  assert.match(dan.warnings.shift(), /not in the room "doc:7": the token does not allow/);
   for (const page of [ada, ben, dan, finn]) assert.deepEqual([page.problems, page.warnings], [[], []]);
 });

@@ -34,6 +34,7 @@ var stories = []struct {
 	{"personal key", personalKey},
 	{"calendar link", calendarLink},
 	{"SCIM", provisioning},
+	{"a backend's tenant", backendTenant},
 	{"policy", policy},
 	{"Graph's directory", graphDirectory},
 	{"Graph's presence", graphPresence},
@@ -287,6 +288,22 @@ func provisioning(c *client) {
 	send(204, "DELETE", "/Users/"+user, "")
 	c.find(`"members":\[\]`, send(200, "GET", group, ""))
 	send(204, "DELETE", group, "")
+}
+
+// backendTenant uses a tenant of its own, which it suspends and erases.
+func backendTenant(c *client) {
+	key := c.field("secret", c.operate("POST", "/admin/v1/keys?allTenants=true&scope=read,write,policy,scim&name="+rand.Text()))
+	send := func(status int, method, path, body string) string {
+		return c.call(status, "", method, path, body, "Authorization", "Bearer "+key, "Rollcall-Tenant", c.guid)
+	}
+	c.find(`"rooms":\[\]`, send(200, "GET", "/v1/rooms", ""))
+	send(200, "PUT", "/v1/groups/team", `{"members":[]}`)
+	c.find(`"members":1`, send(200, "PATCH", "/v1/groups/team", `{"add":["`+c.guid+`"]}`))
+	send(204, "DELETE", "/v1/groups/team", "")
+	send(200, "POST", "/v1/tenant/suspend", "")
+	send(401, "GET", "/v1/rooms", "")
+	c.find(`"erased":1`, send(200, "DELETE", "/v1/tenant", ""))
+	c.find(`"suspended":false`, send(200, "POST", "/v1/tenant/resume", ""))
 }
 
 func policy(c *client) {

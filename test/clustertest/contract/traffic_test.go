@@ -197,11 +197,14 @@ func tenantRoutes(c *client) {
 	c.call(200, "app", "POST /v1/users/8:orgid:00000000-0000-4000-8000-000000000100/withdraw?issuedBefore=2020-01-01T00:00:00Z", "")
 	c.call(200, "app", "POST /v1/users/8:orgid:00000000-0000-4000-8000-000000000100/revoke", "")
 	c.call(200, "operator", "POST /admin/v1/keys?name=backend&scope=changes&allTenants=true", "")
-	c.call(200, "app", "PUT /v1/groups/team:1", `{"name":"Team","members":["`+alice+`"]}`)
-	c.call(200, "app", "PATCH /v1/groups/team:1", `{"name":"Team","add":[],"remove":["`+alice+`"]}`)
-	c.call(204, "app", "DELETE /v1/groups/team:1", "")
+	groups := "Bearer " + c.call(200, "operator", "POST /admin/v1/keys?name=groups&scope=scim", "")["secret"].(string)
+	c.call(200, "", "PUT /v1/groups/team:1", `{"name":"Team","members":["`+alice+`"]}`, "Authorization", groups)
+	c.call(200, "", "PATCH /v1/groups/team:1", `{"name":"Team","add":[],"remove":["`+alice+`"]}`, "Authorization", groups)
+	c.call(204, "", "DELETE /v1/groups/team:1", "", "Authorization", groups)
 	c.call(200, "app", "POST /v1/tenant/suspend", "")
 	c.call(200, "app", "POST /v1/tenant/resume", "")
+	other := c.call(200, "operator", "POST /admin/v1/keys?name=eraser&scope=policy,write&tenant=00000000-0000-4000-8000-000000000200", "")["secret"].(string)
+	c.call(200, "", "DELETE /v1/tenant", "", "Authorization", "Bearer "+other)
 }
 
 func refusals(c *client) {
