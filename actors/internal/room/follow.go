@@ -50,12 +50,14 @@ type follower struct {
 
 	// These fields are used only by the goroutine of Follow.
 	rooms      map[string]*followed
-	unanswered int
+	unanswered int       // the rooms of the snapshot that have had no frame
+	answered   int       // the others of those
 	sweptAt    time.Time // the value of countedAt when the empty rooms were last left
 }
 
 type followed struct {
 	answered bool
+	first    bool // it belongs to the snapshot, which a busy tenant would never finish if it waited for later rooms
 	total    int
 	namedAt  time.Time
 }
@@ -92,7 +94,7 @@ func (f *follower) run(ctx context.Context, each func(Progress) error) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		now, answered := s.env.Now(), len(f.rooms)-f.unanswered
+		now, answered := s.env.Now(), f.answered
 		err := f.take(&p, now)
 		switch begun = begun || !f.sweptAt.IsZero() && f.unanswered == 0; {
 		case err != nil:
@@ -100,7 +102,7 @@ func (f *follower) run(ctx context.Context, each func(Progress) error) error {
 			err = errOldCensus
 		case begun:
 			err, p.Events = each(p), nil
-		case len(f.rooms)-f.unanswered > answered:
+		case f.answered > answered:
 			progressAt = now
 		case now.Sub(progressAt) >= snapshotPatience:
 			err = errUnanswered
@@ -123,8 +125,9 @@ func (f *follower) take(p *Progress, now time.Time) error {
 			if err := f.visitor.Enter(Request{Room: name, Listen: true, roster: true, Allowed: func() error { return nil }}); err != nil {
 				return err
 			}
-			f.rooms[name] = &followed{}
-			f.unanswered++
+			if f.rooms[name] = (&followed{first: f.sweptAt.IsZero()}); f.sweptAt.IsZero() {
+				f.unanswered++
+			}
 		}
 		f.rooms[name].namedAt = now
 	}
@@ -151,10 +154,10 @@ func (f *follower) apply(frame *Frame, p *Progress) {
 	if r == nil || !r.answered && !frame.Complete { // it is of an earlier visit
 		return
 	}
-	if r.total = frame.Total; !r.answered {
-		r.answered = true
-		f.unanswered--
+	if r.first && !r.answered {
+		f.answered, f.unanswered = f.answered+1, f.unanswered-1
 	}
+	r.total, r.answered = frame.Total, true
 	for _, m := range frame.gone {
 		p.Events = append(p.Events, Event{frame.Room, m, true})
 	}

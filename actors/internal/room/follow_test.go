@@ -97,6 +97,22 @@ func TestABackendFollowsWhoEntersAndLeaves(t *testing.T) {
 	})
 }
 
+func TestASnapshotDoesNotWaitForRoomsThatOpenLater(t *testing.T) {
+	withAda(t, func(t *testing.T, nodes []*PeerNode, _ *guest) {
+		bob, b := connect(t, nodes[1], "bob"), follow(t, nodes[2])
+		defer b.stop()
+		for i := range 100 {
+			bob.enter(fmt.Sprint("doc:", i))
+			Wait(10 * time.Millisecond)
+		}
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if !slices.Contains(b.news, "partial=false") {
+			t.Errorf("the backend has heard %q, want the end of the snapshot", b.news)
+		}
+	})
+}
+
 func TestAFollowerOutlastsTheLossAndReturnOfAGateway(t *testing.T) {
 	inCluster(t, func(t *testing.T, n *Network, nodes []*PeerNode) {
 		name := roomOf(nodes[2])

@@ -295,7 +295,7 @@ func TestLimits(t *testing.T) {
 		}
 		Wait(time.Second)
 		late, again := connect(t, nodes[0], "bob").enter("doc"), connect(t, nodes[1], "ada").enter("doc")
-		Wait(time.Second)
+		Wait(3 * time.Second) // a first view waits for the states of all members
 		late.wasRefused(messages.ErrWatchLimit)
 		again.sees("ada")
 	})

@@ -108,12 +108,12 @@ func (w *worker) run(ctx context.Context) {
 	for {
 		select {
 		case <-w.wake:
-			w.takeInbox(w.env.Now())
 		case <-ticks:
 			w.onTick(w.env.Now())
 		case <-ctx.Done():
 			return
 		}
+		w.takeInbox(w.env.Now()) // also after a tick, which select may prefer several times while there is a backlog
 		w.finishTurn(w.env.Now())
 		if len(w.rooms) > 0 && ticks == nil {
 			ticks = time.Tick(tickEvery)
