@@ -151,7 +151,7 @@ func (e *events) authenticate(r *http.Request, ticket, last string) (err error) 
 	}
 	e.id = e.ticket.Holder
 	f.Verifier.Adopt(e.id)
-	return f.Verifier.Revoked(e.id)
+	return e.api.revocationOf(e.id)
 }
 
 // serve attaches the stream to its endpoint and blocks until the stream ends.

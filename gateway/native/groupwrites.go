@@ -3,6 +3,7 @@ package native
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 
 	"rollcall/gateway/auth"
@@ -18,10 +19,10 @@ import (
 
 // groupChange is the body of PUT, which has Members, and of PATCH.
 type groupChange struct {
-	Name    string    `json:"name"`
-	Members *[]string `json:"members"`
-	Add     []string  `json:"add"`
-	Remove  []string  `json:"remove"`
+	Name    string   `json:"name"`
+	Members []string `json:"members"`
+	Add     []string `json:"add"`
+	Remove  []string `json:"remove"`
 }
 
 // serveGroupWrite serves PUT, PATCH and DELETE of /v1/groups/{id}.
@@ -64,6 +65,9 @@ func (a *API) writeGroup(w http.ResponseWriter, r *http.Request) (none directory
 		}
 	}
 	_, err = a.front.Directory.Update(ctx, id.Tenant, func(s *directory.Snapshot) (directory.Change, error) { return completeGroupChange(s, c, group.ID) })
+	if r.Method == http.MethodDelete && errors.Is(err, directory.ErrOff) { // like any other group that does not exist
+		return none, nil
+	}
 	group, _ = a.front.Directory.Of(id.Tenant).Group(group.ID)
 	return group, err
 }
@@ -74,7 +78,7 @@ func (a *API) enableDirectory(ctx context.Context, id *auth.Identity) error {
 	if key := clusterdata.Of(a.front.Actors).Keys.Find(id.App); id.OwnKey == nil && (key == nil || !key.AllTenants()) {
 		return nil
 	}
-	return a.front.Directory.EnableOnce(ctx, id.Tenant)
+	return a.front.Directory.EnableByDefault(ctx, id.Tenant)
 }
 
 // readGroupChange returns the change that a request asks for, with an entry for each new member.
@@ -88,7 +92,7 @@ func readGroupChange(w http.ResponseWriter, r *http.Request, id *auth.Identity, 
 		return c, messages.ErrBadRequest.With("PUT takes the list members, and PATCH the lists add and remove")
 	}
 	if members.Replace {
-		body.Add = *body.Members
+		body.Add = body.Members
 	}
 	for i, text := range append(body.Add, body.Remove...) {
 		u, name, err := id.ParseUser(text)

@@ -10,8 +10,8 @@ import (
 	"rollcall/presence"
 )
 
-// EndRevoked deletes, in the background, the subscriptions that were created with a token that is now revoked, or by a
-// user who is now deactivated.
+// EndRevoked deletes, in the background, the subscriptions that were created with a token that is now revoked, by a
+// user who is now deactivated, or in a tenant that is now suspended.
 func (n *Notifier) EndRevoked() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -34,7 +34,7 @@ func (n *Notifier) revoked(s *actors.HostedSubscription) bool {
 			// A node that was cut off may have accepted the token after its revocation.
 			stored.TokenIssued != 0 && revocations.OfToken(u, stored.Application, time.UnixMilli(stored.TokenIssued)) != nil
 	}
-	if clusterdata.Of(n.actors).Keys.Find(stored.Application).GetRevoked() != 0 {
+	if clusterdata.Of(n.actors).Keys.Find(stored.Application).GetRevoked() != 0 || revocations.Suspension(maker.Tenant) != nil {
 		return true
 	}
 	return ends(maker) || stored.LowerCaseMaker != "" && ends(presence.UserID{Tenant: maker.Tenant, MRI: stored.LowerCaseMaker})

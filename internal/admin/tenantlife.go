@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth"
+	"rollcall/internal/base/inbound"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
@@ -59,7 +60,7 @@ func (a *API) tenantLife(what string, act func(context.Context, *auth.Identity, 
 			err = requireAdministrator(id, presence.UserID{Tenant: id.Tenant}, auth.PresenceReadWriteAll)
 		}
 		if err == nil {
-			err = cmp.Or(a.front.TakeCostly(id), clusterdata.Of(a.actors).Table.Require(revocation.SuspensionProtocol, "would still admit the tenant"))
+			err = a.front.TakeCostly(id)
 		}
 		if err == nil {
 			err = act(r.Context(), id, &report)
@@ -72,6 +73,9 @@ func (a *API) tenantLife(what string, act func(context.Context, *auth.Identity, 
 
 // suspendTenant serves POST /v1/tenant/suspend.
 func (a *API) suspendTenant(ctx context.Context, id *auth.Identity, _ *TenantLifeReport) error {
+	if err := a.requireSuspensions(); err != nil {
+		return err
+	}
 	revocations := clusterdata.Of(a.actors).Revocations
 	r := revocation.NewSuspension(id.Tenant, a.now(), "the tenant was suspended by the application "+id.App)
 	if revocations.Exceeds(r, revocation.MaxForApplications) {
@@ -79,6 +83,10 @@ func (a *API) suspendTenant(ctx context.Context, id *auth.Identity, _ *TenantLif
 			"there are %d revocations and suspensions already: resume the tenants that are erased, or have an operator lift some", revocation.MaxForApplications))
 	}
 	return revocations.Write(ctx, r, true)
+}
+
+func (a *API) requireSuspensions() error {
+	return clusterdata.Of(a.actors).Table.Require(revocation.SuspensionProtocol, "would still admit the tenant")
 }
 
 // resumeTenant serves POST /v1/tenant/resume.
@@ -101,17 +109,24 @@ type tenantUsersQuestion struct {
 }
 
 // eraseTenant serves DELETE /v1/tenant. It suspends the tenant, so that no new data comes, and erases some of its users. A
-// further request goes on with those who have not been erased since the suspension.
+// further request goes on with those who have not been erased since the suspension. Each user is erased only once, so nobody
+// is until every member obeys the suspension.
 func (a *API) eraseTenant(ctx context.Context, id *auth.Identity, report *TenantLifeReport) error {
-	data := clusterdata.Of(a.actors)
-	if data.Revocations.Suspension(id.Tenant) == nil {
-		if err := a.suspendTenant(ctx, id, report); err != nil {
-			return err
-		}
+	data, err := clusterdata.Of(a.actors), a.requireSuspensions()
+	if err == nil && data.Revocations.Suspension(id.Tenant) == nil {
+		err = a.suspendTenant(ctx, id, report)
 	}
+	if err != nil {
+		return err
+	}
+	ctx = inbound.NewContext(ctx, inbound.Request{}) // with the time of the request, no erasure would follow the suspension
 	q := tenantUsersQuestion{id.Tenant, presence.Version(data.Revocations.Suspension(id.Tenant).GetVersion())}
 	for until := a.now().Add(eraseTime); a.now().Before(until); {
 		answers, missing := survey[[]string](ctx, a.surveyor, tenantUsersTopic, q)
+		if len(missing) > 0 {
+			return messages.ErrOverloaded.With(fmt.Sprintf("the tenant is suspended, but its erasure has to wait for %s: %s",
+				a.view.nameOrID(missing[0].ID), missing[0].Reason)).After(10 * time.Second)
+		}
 		users := map[string]struct{}{}
 		for _, answer := range answers {
 			for _, mri := range answer.Answer {
@@ -122,9 +137,6 @@ func (a *API) eraseTenant(ctx context.Context, id *auth.Identity, report *Tenant
 		}
 		switch {
 		case len(users) > 0:
-		case len(missing) > 0:
-			return messages.ErrOverloaded.With(fmt.Sprintf("the users of the other nodes are erased, but %s may have more: %s",
-				a.view.nameOrID(missing[0].ID), missing[0].Reason)).After(10 * time.Second)
 		case slices.ContainsFunc(answers, func(x nodeAnswer[[]string]) bool { return len(x.Answer) == maxTenantUsers }):
 			continue
 		default:
@@ -184,6 +196,9 @@ var errEnoughUsers = errors.New("the answer is full")
 // localTenantUsers answers a tenantUsersQuestion with MRIs. It reads the rows only when no stored user is left, because most
 // of them are not sorted by tenant.
 func (a *API) localTenantUsers(ctx context.Context, q tenantUsersQuestion) ([]string, error) {
+	if clusterdata.Of(a.actors).Revocations.Suspension(q.Tenant).GetVersion() < uint64(q.Since) {
+		return nil, messages.ErrOverloaded.With("it has not heard of the suspension yet")
+	}
 	table, users := clusterdata.Of(a.actors).Table, map[string]struct{}{}
 	add := func(u presence.UserID) error {
 		if u.Tenant == q.Tenant && u.Tracked() && table.ErasedAt(u) <= q.Since {

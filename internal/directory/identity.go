@@ -150,11 +150,17 @@ func (s *Snapshot) bestSpelling(own user, folded string) (found *entry) {
 		top = rankOf(false, found.inactive, true)
 	}
 	for _, e := range s.spellings(folded) {
-		if rank := rankOf(e.source.Listed(), e.inactive, e.mri() == own.mri); rank > top {
+		if rank := rankOf(e.source.Listed(), e.inactive, e.mri() == own.mri); rank > top && s.inAnyCase(e) {
 			found, top = e, rank
 		}
 	}
 	return found
+}
+
+// inAnyCase reports whether the other spellings of e's name stand for e. A backend that signs its own tokens may have ids
+// that differ only in letter case, so there it takes a source's word.
+func (s *Snapshot) inAnyCase(e *entry) bool {
+	return e.source.Listed() || e.inactive || !presence.IsOwnGUID(s.tenant)
 }
 
 // Named returns the user whose id derives from name in any letter case, if that user has an entry.
@@ -268,7 +274,7 @@ func (s *Snapshot) VacantIDs(yield func(presence.UserID) bool) {
 // name in lower case, and that of typed if it is the same name.
 func (s *Snapshot) OtherSpellings(u presence.UserID, typed string) (ids []presence.UserID) {
 	own := s.user(u)
-	if own.shown() == nil {
+	if own.shown() == nil || !s.inAnyCase(own.shown()) {
 		return nil
 	}
 	folded := own.shown().folded()

@@ -104,6 +104,7 @@ func TestABackendKeepsGroupsByItsOwnKeys(t *testing.T) {
 	}
 	two.has(send(http.MethodPatch, `{"name":"Support","add":["dan"],"remove":["ben"]}`), `^200 .*"Support"`)
 	one.eventually("/v1/presence?user=ben&user=dan", ada, `"PresenceUnknown".*"Available"`)
+	two.has(send(http.MethodPut, `{"members":["dan",7]}`), `^200 .*"members":2`)
 	two.has(send(http.MethodPut, `{"add":["dan"]}`), "^400 .*PUT takes")
 	two.has(send(http.MethodDelete, ""), "^204")
 	one.eventually("/v1/presence?user=dan", ada, `"PresenceUnknown"`)
@@ -111,6 +112,40 @@ func TestABackendKeepsGroupsByItsOwnKeys(t *testing.T) {
 	off, _ := one.send(http.MethodPut, one.admin+"/admin/v1/directory?enabled=false&tenant=acme", "", "")
 	one.has(off, "^200")
 	two.has(send(http.MethodPut, `{"members":[]}`), "^4.*directory")
+}
+
+func TestIDsOfABackendThatDifferInLetterCaseStayApart(t *testing.T) {
+	t.Parallel()
+	n := start(t, ownTokens(t, true))
+	api, backend := n.backendAPI(t)
+	answer, _ := n.send(http.MethodDelete, "/v1/groups/team", backend, "")
+	n.has(answer, "^204")
+	for _, user := range []string{"aB3", "Ab3", "ab3"} {
+		n.has(n.post("/v1/publish", own(t, claims{"sub": user}), `{"source":"note","note":"of `+user+`"}`), "^200")
+	}
+	testkit.Must(t, api.SetGroup(t.Context(), "team", "aB3"))
+	n.has(n.get("/v1/presence?user=Ab3", backend), "of Ab3")
+	answer, _ = n.send(http.MethodDelete, "/v1/users/aB3", backend, "")
+	n.has(answer, "^200")
+	n.has(n.get("/v1/presence?user=Ab3&user=ab3", backend), "of Ab3.*of ab3")
+}
+
+func TestATenantsUsersAreErasedOnce(t *testing.T) {
+	t.Parallel()
+	n := start(t, ownTokens(t, true))
+	_, backend := n.backendAPI(t)
+	n.has(n.post("/v1/publish", own(t, claims{"sub": "ada"}), available), "^200")
+	answer, _ := n.send(http.MethodDelete, "/v1/tenant", backend, "", "Rollcall-Sent-At", fmt.Sprint(time.Now().UnixMicro()))
+	n.has(answer, `^200 .*"erased":1}`)
+}
+
+func TestASuspensionEndsSubscriptionsAndTickets(t *testing.T) {
+	t.Parallel()
+	n := start(t, plainReceivers(t))
+	calls, ticket := n.subscribe(token(2), guid(1)), field(n.post("/v1/ticket", token(2), ""), "ticket")
+	n.has(n.post("/v1/tenant/suspend", appToken("Presence.ReadWrite.All", "Presence.Policy.ReadWrite.All"), ""), "^200")
+	calls.await("subscriptionRemoved")
+	n.has(n.get("/v1/events?endpoint=c&ticket="+ticket, ""), "^401")
 }
 
 func TestABackendListsAndFollowsRooms(t *testing.T) {

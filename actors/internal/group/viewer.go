@@ -80,7 +80,7 @@ func (s *Service) NewViewer(id presence.UserID, c Conn) *Viewer {
 
 var (
 	errNoGroup   = &messages.Error{Code: "not_found", Text: "group: the directory has no group with this id"}
-	errOff       = errNoGroup.With("this tenant has no directory: the operator turns it on with `rollcall directory on`")
+	errOff       = errNoGroup.With("this tenant has no directory: the operator turns it on with `rollcall directory on`, or the backend that signs its tokens creates a group")
 	errOldMember = messages.ErrOldMember.With("a node of the cluster is of a release that cannot count groups: upgrade all nodes first")
 	errFull      = messages.ErrOverloaded.With("this node watches as many group members as it can").After(10 * time.Second)
 )

@@ -6,6 +6,8 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/internal/directory"
+	"rollcall/internal/replicated"
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -30,6 +32,21 @@ func (s *Service) EnableOnce(ctx context.Context, id presence.TenantID) error {
 		return nil
 	}
 	return err
+}
+
+// EnableByDefault is like EnableOnce, but needs no other member. Its row has the lowest version, so an operator's switch wins
+// whenever the two meet.
+func (s *Service) EnableByDefault(ctx context.Context, id presence.TenantID) error {
+	if s.Of(id).Enabled() {
+		return nil
+	}
+	if err := errors.Join(s.canEnable(), s.checkTenant(id)); err != nil {
+		return err
+	}
+	return s.section(id).Write(ctx, func(tx *replicated.Tx) error {
+		tx.Merge(&messages.Row{Key: rowKey(id, directory.SwitchRecord()), Version: 1, Value: []byte{1}})
+		return nil
+	})
 }
 
 func (s *Service) canEnable() error {

@@ -108,12 +108,20 @@ func (s *Service) SetEnabled(ctx context.Context, id presence.TenantID, on bool)
 	})
 }
 
-func (s *Service) write(ctx context.Context, id presence.TenantID, plan func(*writer) (*directory.Plan, error)) error {
+// checkTenant returns an error if the tenant cannot have a directory.
+func (s *Service) checkTenant(id presence.TenantID) error {
 	if id == (presence.TenantID{}) {
 		return messages.ErrBadID.With("the tenant is missing")
 	}
 	if s.find(id) == nil && len(*s.tenants.Load()) >= MaxTenants {
 		return fmt.Errorf("%w: %d tenants can have one", directory.ErrLimit, MaxTenants)
+	}
+	return nil
+}
+
+func (s *Service) write(ctx context.Context, id presence.TenantID, plan func(*writer) (*directory.Plan, error)) error {
+	if err := s.checkTenant(id); err != nil {
+		return err
 	}
 	return s.section(id).Write(ctx, func(tx *replicated.Tx) error {
 		w := &writer{tx: tx, before: s.snapshot(id), scim: s.cfg.SCIM}

@@ -9,7 +9,7 @@ import (
 )
 
 // A tenant's suspension is a revocation of the application AllCallers. So it is stored, restored, listed and lifted like any
-// other. Unlike those, it deletes no key and no subscription, and ends no session of the page.
+// other. Unlike those, it deletes no key, and ends no session of the page.
 
 // AllCallers is the application of the revocation that suspends a tenant.
 const AllCallers = "*"
