@@ -181,7 +181,12 @@ func TestMembersAreKeptOverAReconnect(t *testing.T) {
 
 		p.room(&messages.RoomView{Total: 1}, "a")
 		synctest.Wait()
-		reconnect("a/1 stale", "bcde")
+		p.drop()
+		p, _ = n.welcomed("s1", true)
+		p.entering("4", nil)
+		p.room(&messages.RoomView{Complete: true, Partial: true, Total: 4}, "bcde")
+		shows(t, r, "abcd/4")
+		reconnect("abcd/4 stale", "bcde")
 		shows(t, r, "bcde/4")
 		p.fail(0, messages.ErrForbidden)
 		p.close(4403)

@@ -241,7 +241,7 @@ func (e *roomEntry) dropKept(now time.Time) {
 	if e.expiry != nil {
 		e.expiry.Stop()
 	}
-	full, next := len(e.members) >= e.size || len(e.members) < e.total, e.grace
+	full, next := !e.partial && (len(e.members) >= e.size || len(e.members) < e.total), e.grace
 	for user, m := range e.kept {
 		if left := m.lost.Add(e.grace).Sub(now); full || left <= 0 || e.c.list.latest[user].Availability == presence.Offline {
 			delete(e.kept, user)
@@ -275,8 +275,8 @@ func (e *roomEntry) view() RoomView {
 	}
 	slices.SortFunc(members, func(a, b RoomMember) int { return strings.Compare(a.User, b.User) })
 	total := e.total + len(e.kept)
-	if e.live && (len(e.members) >= e.size || len(e.members) < e.total) { // the missing members cannot be counted
-		total = max(total, e.heldTotal)
+	if !e.live || len(e.members) >= e.size || len(e.members) < e.total { // the missing members cannot be counted
+		total = max(e.total, e.heldTotal)
 	}
 	return RoomView{Members: members, Total: total, Typing: e.typing, Stale: !e.live, Partial: e.partial, Err: e.err}
 }

@@ -20,18 +20,19 @@ type roomSupport struct {
 	known   bool
 	missing bool
 
-	most, entered uint32 // the node's limit of rooms, and how many frames were exempt from the rate for that reason
+	most  uint32       // the node's limit of rooms; 0 if it does not say
+	burst limit.Bucket // of the frames that are exempt from roomRate
 }
 
 func (s *roomSupport) pending() bool { return s.asked != 0 && !s.known }
 
 // exempt reports whether k may be sent at once, and counts it if so.
-func (s *roomSupport) exempt(k *call) bool {
-	if k.room == nil || s.entered >= s.most {
+func (s *roomSupport) exempt(k *call, now time.Time) bool {
+	if !k.aboutRoom() {
 		return false
 	}
-	s.entered++
-	return true
+	ok, _ := s.burst.Take(now, limit.Rate{Count: int(s.most), Per: 6 * time.Second, Burst: 2 * int(s.most)}) // the node needs 5 s
+	return ok
 }
 
 // learn takes note of the answer to a request, and returns its error e or a more exact one. e may be nil.

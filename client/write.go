@@ -139,7 +139,7 @@ func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 		if k.aboutRoom() {
 			bucket, rate = &l.roomFrames, roomRate
 		}
-		if !l.rooms.exempt(k) {
+		if !l.rooms.exempt(k, now) {
 			if ok, wait := bucket.Take(now, rate); !ok {
 				return nil, now.Add(wait), nil
 			}

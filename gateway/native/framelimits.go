@@ -18,6 +18,8 @@ var (
 	// A client that scrolls through a list changes its watches many times a second. Watch frames above this rate count
 	// against frameRate.
 	watchRate = limit.Rate{Count: 20, Per: time.Second, Burst: 20}
+	// A client may swap all its rooms at once, or enter each twice after a withdrawal. Further frames count against watchRate.
+	roomRate = limit.Rate{Count: actors.MaxRooms, Per: 5 * time.Second, Burst: 2 * actors.MaxRooms}
 	// WebSocket pings and pongs. The burst allows for pings that pile up in the socket while the node is paused.
 	controlRate = limit.Rate{Count: 5, Per: time.Second, Burst: 100}
 )
@@ -34,7 +36,7 @@ type frameLimits struct {
 	frames, acks limit.Bucket
 	watches      limit.Bucket
 	controls     limit.Bucket
-	entered      int // the enterRoom frames that were exempt from the rates
+	rooms        limit.Bucket
 	badFrames    violations
 	overRate     violations
 }
@@ -51,9 +53,10 @@ func (v *violations) add(now time.Time) int {
 // admit counts a frame against the rate limits. Over the limit, it returns an error for the client, or a CloseError if
 // that has happened too often.
 func (l *frameLimits) admit(kind string, now time.Time) error {
-	if kind == typeEnterRoom && l.entered < actors.MaxRooms { // so that a reconnect restores all rooms within the grace period
-		l.entered++
-		return nil
+	if kind == typeEnterRoom || kind == typeLeaveRoom {
+		if ok, _ := l.rooms.Take(now, roomRate); ok {
+			return nil
+		}
 	}
 	switch kind {
 	case typeAck:

@@ -200,6 +200,7 @@ var limitRows = map[string]limitRow{
 		s.closedWith(4429)
 	}},
 	"watch-rate": {cross: crossWatchRate},
+	"room-rate":  {cross: crossRoomRate},
 	"ack-rate": {cross: func(t *testing.T, n *clocked) {
 		n.stop()
 		c := connect(t, n.Node, "alice", "e")

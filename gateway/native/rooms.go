@@ -151,7 +151,7 @@ const navigationGrace = 5 * time.Second
 // closeRooms lets the entries of a closed connection wait for as long as its client may take to return.
 func (s *stream) closeRooms(why error) {
 	switch end, _ := errors.AsType[*wsconn.CloseError](why); {
-	case end != nil && end.ByPeer && end.Code == wsconn.CodeGoingAway:
+	case end != nil && end.ByPeer && (end.Code == wsconn.CodeGoingAway || end.Reason == "navigation"):
 		s.rooms.CloseWithin(navigationGrace)
 	case s.api.revocationOf(s.lease.identity()) != nil:
 		s.rooms.CloseWithin(actors.RoomTokenGrace)

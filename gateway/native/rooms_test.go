@@ -22,6 +22,19 @@ func crossRooms(t *testing.T, n *clocked) {
 	}
 }
 
+func crossRoomRate(t *testing.T, n *clocked) {
+	n.stop()
+	c := connect(t, n.Node, "bob", "e") // the hello is the first of 30 frames
+	leave := map[string]any{"type": "leaveRoom", "id": 1, "room": "r"}
+	for i := range 256 + 20 + 29 {
+		if c.send(leave); c.answer(1).Code != "" {
+			t.Fatalf("frame %d is refused", i+1)
+		}
+	}
+	c.send(leave)
+	c.refused("rate_limited")
+}
+
 func crossRoomEntry(t *testing.T, n *clocked) {
 	c := connect(t, n.Node, "bob", "e")
 	for more := range 2 {

@@ -124,7 +124,7 @@ export class Client extends Raw {
         check: () => this.retry(),
         visibility: () => this.#tellHidden(),
         offline: () => this.#tabs?.send({ do: 'offline' }),
-        hide: () => this.#leave(),
+        hide: () => this.#leave(true),
         show: () => void this.#join(),
       };
       this.#ends.push(followLife(life), followInput(() => this.used()));
@@ -278,9 +278,9 @@ export class Client extends Raw {
     return error;
   }
 
-  #leave(): void {
+  #leave(navigates = false): void {
     this.#timers.clearAll();
-    this.#tabs?.close();
+    this.#tabs?.close(navigates);
     this.#tabs = undefined;
   }
 

@@ -46,6 +46,10 @@ export function watchGroup(client: Client, group: string, window: GroupWindow, c
   return new Watch(client, group, window, changed);
 }
 
+// The first and the longest wait, in ms, before a group that was not found is asked for again.
+const FIRST_LOOK = 2_000;
+const LAST_LOOK = 30_000;
+
 const empty: GroupView = {
   total: 0, matching: 0, offset: 0, pending: 0, members: [],
   counts: { Available: 0, AvailableIdle: 0, Busy: 0, BusyIdle: 0, DoNotDisturb: 0, BeRightBack: 0, Away: 0, Offline: 0, PresenceUnknown: 0 },
@@ -65,6 +69,7 @@ class Watch extends Raw implements GroupWatch {
   #due = true; // the node does not have the newest window
   #asking = false;
   #synced = false; // a complete frame has arrived since the last interruption, so changes can be applied
+  #misses = 0; // how often the group was not found
   #retry?: ReturnType<typeof setTimeout>;
 
   constructor(client: Client, group: string, window: GroupWindow, changed: (view: GroupView) => void) {
@@ -133,7 +138,9 @@ class Watch extends Raw implements GroupWatch {
 
   #fail(error: PresenceError): void {
     this.#synced = false;
-    if (error.retryAfterMs && !this.#closed) this.#retry = setTimeout(() => this.#interrupt(), error.retryAfterMs);
+    // A backend may create the group just after the page has asked for it.
+    const wait = error.code === 'not_found' ? Math.min(FIRST_LOOK * 2 ** this.#misses++, LAST_LOOK) : error.retryAfterMs;
+    if (wait && !this.#closed) this.#retry = setTimeout(() => this.#interrupt(), wait);
     this.#publish({ ...empty, error });
   }
 

@@ -161,11 +161,11 @@ export class Hub {
   }
 
   /** Closes the connections and stops messaging the tabs. The device stays present for the tenant's grace period. */
-  stop(): void {
+  stop(navigates = false): void {
     this.#tell = () => {};
     clearTimeout(this.#timer);
     this.#rooms.stop();
-    this.#streams.forEach(({ stream }) => stream.stop());
+    this.#streams.forEach(({ stream }) => stream.stop(undefined, navigates));
   }
 
   // Every tab takes the token, for its own requests and for the time when it leads.

@@ -10,6 +10,7 @@ const MINUTE = 60_000;
 const RATE = 100; // frames per minute; the node accepts 120
 const BURST = 20;
 const WATCH_BURST = 10; // half the node's burst, in case the network delays frames and delivers them together
+const ROOMS_REFILL = 6_000; // ms in which as many frames of rooms as there may be rooms are allowed again; the node needs 5 s
 
 export type Asking = Extract<ClientFrame, { id?: number }>;
 
@@ -30,11 +31,11 @@ export class Requests {
   #byeSent = false; // nothing may follow an unrefused bye: a later write would have a newer timestamp and revive the session
   #frames = new Budget(MINUTE / RATE, BURST);
   #watches = this.#frames;
-  #entries = 0; // the enterRoom frames that are still exempt from the rates
+  #rooms?: Budget; // of the frames of rooms that do not count like watches
 
   /** Resets the rate limits for a new connection. Without `watchRate`, watch frames count like all others. */
   connected(watchRate?: number, maxRooms = 0): void {
-    this.#entries = maxRooms;
+    this.#rooms = maxRooms ? new Budget(ROOMS_REFILL / maxRooms, 2 * maxRooms) : undefined;
     this.#frames = new Budget(MINUTE / RATE, BURST);
     this.#watches = watchRate ? new Budget(1000 / watchRate, WATCH_BURST) : this.#frames;
   }
@@ -72,12 +73,11 @@ export class Requests {
       const held = request.sent || (publish && publishing);
       publishing ||= publish;
       if (held) continue;
-      const budget = /watch|Room/.test(request.frame.type) ? this.#watches : this.#frames;
-      const exempt = request.frame.type === 'enterRoom' && this.#entries > 0;
-      const wait = Math.max(request.after - now, exempt ? 0 : budget.wait(now));
+      const usual = /watch|Room/.test(request.frame.type) ? this.#watches : this.#frames;
+      const budget = /Room/.test(request.frame.type) && this.#rooms?.wait(now) === 0 ? this.#rooms : usual;
+      const wait = Math.max(request.after - now, budget.wait(now));
       if (wait <= 0) {
-        if (exempt) this.#entries--;
-        else budget.take();
+        budget.take();
         request.sent = true;
         this.#byeSent = request.frame.type === 'bye';
         return { ...request.frame, id: request.id };

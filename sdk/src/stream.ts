@@ -201,10 +201,10 @@ export class Stream {
   }
 
   /** Closes the connection. The device stays present for the tenant's grace period. */
-  stop(err = new PresenceError({ code: 'ended', message: 'the client was closed' })): void {
+  stop(err = new PresenceError({ code: 'ended', message: 'the client was closed' }), navigates = false): void {
     if (this.state.status === 'ended') return;
     const socket = this.#release();
-    socket?.close(1000);
+    socket?.close(1000, navigates ? 'navigation' : undefined); // a script cannot send the code 1001
     this.#requests.end(err);
     this.#enter({ status: 'ended', error: err });
   }

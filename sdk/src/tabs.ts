@@ -94,10 +94,11 @@ export class Tabs {
     this.send({ do: 'check' });
   }
 
-  close(): void {
+  /** `navigates` says that the browser leaves the page. */
+  close(navigates = false): void {
     this.#closed = true;
     clearInterval(this.#pings);
-    this.#step();
+    this.#step(navigates);
     this.#out.abort();
     this.#endWait();
     this.#close();
@@ -202,8 +203,8 @@ export class Tabs {
     this.#endWait();
   }
 
-  #step(): void {
-    this.#hub?.stop();
+  #step(navigates = false): void {
+    this.#hub?.stop(navigates);
     this.#hub = undefined;
     this.#giveBack();
   }

@@ -201,7 +201,7 @@ export class Tokens {
 async function tokenOf(source: TokenSource, request: TokenRequest): Promise<string> {
   let given: unknown = await source(request);
   const answer = given as Partial<Response> | undefined;
-  if (answer?.ok === false) throw new Error(`${answer.url} answered ${answer.status}`);
+  if (answer?.ok === false) throw new Error(`${answer.url || 'the token endpoint'} answered ${answer.status}`);
   if (typeof answer?.text === 'function') given = await answer.text();
   try {
     given = JSON.parse(given as string);

@@ -63,8 +63,11 @@ test('an ended watch shows its error, and is tried again only if waiting helps',
   const { client, script, watch, say } = await watching();
   say({ error: { code: 'overloaded', message: 'full', retryAfterMs: 3000 } });
   assert.deepEqual([watch.view.error.code, watch.view.members], ['overloaded', []]);
-  script.answer = ({ id }) => ({ type: 'error', id, code: 'not_found', message: 'no such group' });
-  await pass(9000);
-  assert.deepEqual([watch.view.error.code, script.of('watchGroup').length], ['not_found', 2]);
+  for (const [code, asked] of [['not_found', 3], ['forbidden', 4], ['forbidden', 4]]) {
+    script.answer = ({ id }) => ({ type: 'error', id, code, message: 'no' });
+    await pass(asked === 3 ? 6000 : 4000);
+    script.socket.say({ type: 'pong' });
+    assert.deepEqual([watch.view.error.code, script.of('watchGroup').length], [code, asked]);
+  }
   client.close();
 });

@@ -126,6 +126,14 @@ void describe('rooms', { concurrency: 3 }, () => {
     assert.deepEqual(viewer.story, ['bob', 'bob=1', 'bob=2', '']);
   });
 
+  browserTest('a page that is left does not stay for the grace period', async (t) => {
+    const viewer = visitor(t, 'v2b', 'left');
+    const [only] = await tabsIn(t, 'bea', 'left', 1);
+    await viewer.sees('bea');
+    await only.page.goto('about:blank');
+    await viewer.sees('', 12_000);
+  });
+
   browserTest('a frozen tab stays while another is awake, and a device that has slept returns', async (t) => {
     const viewer = visitor(t, 'v3', 'sleep');
     const [first, second] = await tabsIn(t, 'cy', 'sleep', 2);
@@ -259,6 +267,9 @@ void describe('rooms', { concurrency: 3 }, () => {
     await page.evaluate(() => window.translate({ typingOne: '{} schreibt …', roomMore: '{} weitere' }));
     await typing('Ada Lovelace schreibt …', 1);
     await few.getByRole('img', { name: '3 weitere' }).waitFor();
+    assert.equal(await few.getAttribute('data-state'), 'live');
+    await few.evaluate((element) => element.setAttribute('room', 'x'.repeat(129)));
+    await page.locator('presence-room[data-state=refused]').getByText('cannot be shown').waitFor();
     await few.evaluate((element) => element.remove());
     await until(() => others[0].room.view.total === 6, WITHIN_GRACE);
     assert.deepEqual(page.problems, []);

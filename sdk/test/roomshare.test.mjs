@@ -186,12 +186,20 @@ test('a grant is awaited, renewed before it expires, and replaced when it is ref
   assert.deepEqual(kinds().slice(3), ['enter'], 'a successor that waits for its grant causes no departure');
 });
 
-test('all rooms are entered again at once', async () => {
+test('all rooms can be entered at once, and swapped for others every 12 s', async () => {
   script.welcome.maxRooms = 128;
   await reconnect();
-  for (let i = 0; i < 128; i++) enterRoom(client, `r${i}`);
-  await settle();
-  assert.equal(frames().length, 128);
+  let rooms = [];
+  for (let page = 1; page <= 4; page++) {
+    rooms.forEach((room) => room.leave());
+    rooms = Array.from({ length: 128 }, (_, i) => enterRoom(client, `${page}:${i}`));
+    await settle();
+    assert.equal(script.of('enterRoom').length, 128 * page);
+    for (let i = 0; i < 12; i++) {
+      script.socket.say({ type: 'pong' });
+      await pass(1001);
+    }
+  }
 });
 
 test('a refused grant is replaced, while the view is only stale', async () => {

@@ -109,8 +109,11 @@ export class PresenceRoom extends PresenceElement {
   }
 
   #paint(): void {
-    const { members = [], typing = [], total = 0, stale } = this.view ?? {};
-    write(this.#typing, this.#typingWords(typing));
+    const { members = [], typing = [], total = 0, stale, partial, error } = this.view ?? {};
+    const state = error ? 'refused' : !this.view ? 'loading' : stale ? 'stale' : partial ? 'partial' : 'live';
+    if (this.isConnected) this.dataset.state = state;
+    this.#faces.hidden = !!error && !total;
+    write(this.#typing, error ? this.#text('roomRefused') : this.#typingWords(typing));
     const faces = members.map((member) => ({ ...this.#faceOf(member), shown: { ...member, stale } }));
     const painted = JSON.stringify([faces, total]);
     if (painted === this.#painted) return;

@@ -69,6 +69,7 @@ export const englishRoom = {
   roomMember: '{}: {}',
   roomMore: '{} more',
   roomSomebody: 'Somebody',
+  roomRefused: 'Who is here cannot be shown',
   typingOne: '{} is typing…',
   typingTwo: '{} and {} are typing…',
   typingMany: 'Several people are typing…',
