@@ -97,6 +97,8 @@ type jsonSource struct {
 	EndsWithDay   bool   `json:"endsWithDay,omitempty"`
 	Start         string `json:"start,omitempty"`
 	End           string `json:"end,omitempty"`
+	FirstDay      string `json:"firstDay,omitempty"`
+	LastDay       string `json:"lastDay,omitempty"`
 }
 
 type jsonEntry struct {
@@ -120,7 +122,7 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 		o.Type, o.Add, o.Remove, o.Replace = "watch", x.Watch.Add, x.Watch.Remove, x.Watch.Replace
 	case *messages.ClientFrame_WatchGroup:
 		r := x.WatchGroup
-		o.Type, o.jsonWatchGroup = "watchGroup", &jsonWatchGroup{r.Watch, r.Group, r.Offset, r.Size, r.Availabilities, r.Locations, r.OrOnLeave}
+		o.Type, o.jsonWatchGroup = "watchGroup", &jsonWatchGroup{r.Watch, r.Group, r.Offset, r.Size, r.Availabilities, r.Locations, r.OrOnLeave, r.OnLeave}
 	case *messages.ClientFrame_UnwatchGroup:
 		o.Type, o.jsonWatchGroup = "unwatchGroup", &jsonWatchGroup{Watch: x.UnwatchGroup.Watch}
 	case *messages.ClientFrame_EnterRoom:
@@ -151,6 +153,7 @@ func sourceJSON(p *messages.SourcePublish) *jsonSource {
 		Parties: p.Call.GetParties(), Presenting: p.Call.GetPresenting(),
 		LocationType: p.LocationType, PlaceID: p.PlaceId, IdleMS: p.IdleMs,
 		WithoutDevice: p.WithoutDevice, EndsWithDay: p.EndsWithDay, Start: messages.TimeJSON(p.Start), End: messages.TimeJSON(p.End),
+		FirstDay: p.FirstDay, LastDay: p.LastDay,
 	}
 	if p.DurationMs != 0 {
 		s.Duration = presence.FormatDuration(time.Duration(p.DurationMs) * time.Millisecond)
@@ -268,7 +271,7 @@ func itemOf(j *messages.ItemJSON) (*messages.PresenceItem, error) {
 		User: j.User, Version: v, Availability: j.Availability, Activity: j.Activity, Device: j.Device,
 		LastActive: millis(j.LastActive), UserName: j.UserName,
 	}
-	it.OutsideWorkingHours, it.BackAt = j.OutsideWorkingHours, millis(j.BackAt)
+	it.OutsideWorkingHours, it.BackAt, it.BackOn = j.OutsideWorkingHours, millis(j.BackAt), j.BackOn
 	if o := j.OutOfOffice; o != nil {
 		it.OutOfOffice, it.OutOfOfficeMessage = true, o.Message
 	}

@@ -22,6 +22,7 @@ type Window struct {
 	Availability []presence.Availability // only members with one of these availabilities; empty means any
 	Location     []presence.LocationType // only members at one of these locations; empty means any
 	OrOnLeave    bool                    // members who are out of office or have time off pass the filter Availability
+	OnLeave      *bool                   // if not nil, only those members, or only the others
 }
 
 // GroupView is a group as the token's user may see it. Its maps and slices are never modified.
@@ -29,6 +30,7 @@ type GroupView struct {
 	Total     int
 	Counts    map[presence.Availability]int // the number of members by availability, ignoring the filters
 	Locations map[presence.LocationType]int // the same by location; a member without one counts as LocationUnspecified
+	OnLeave   map[presence.Availability]int // those of Counts who are out of office or have time off
 	Matching  int                           // the number of members that pass the filters
 	Offset    int                           // the position of Members[0] among the matching members
 	Members   []Member
@@ -79,7 +81,7 @@ func (c *Client) WatchGroup(ctx context.Context, group string, window Window) (*
 func (w *Window) request(name, group string) *messages.WatchGroup {
 	return &messages.WatchGroup{
 		Watch: name, Group: group, Offset: saturated(w.Offset), Size: saturated(w.Size),
-		Availabilities: namesOf(w.Availability), Locations: namesOf(w.Location), OrOnLeave: w.OrOnLeave,
+		Availabilities: namesOf(w.Availability), Locations: namesOf(w.Location), OrOnLeave: w.OrOnLeave, OnLeave: w.OnLeave,
 	}
 }
 
@@ -218,6 +220,7 @@ func (v *GroupView) with(m *messages.GroupView, now time.Time) GroupView {
 	next := GroupView{
 		Total: int(m.Total), Matching: int(m.Matching), Offset: int(m.Offset), Pending: int(m.Pending),
 		Counts: parseCounts(m.Counts, presence.ParseAvailability), Locations: parseCounts(m.Locations, presence.ParseLocationType),
+		OnLeave: parseCounts(m.OnLeave, presence.ParseAvailability),
 	}
 	order, known := m.Order.GetUsers(), map[string]Member{}
 	for _, x := range v.Members {
@@ -256,6 +259,7 @@ type jsonWatchGroup struct {
 	Availabilities []string `json:"availabilities,omitempty"`
 	Locations      []string `json:"locations,omitempty"`
 	OrOnLeave      bool     `json:"orOnLeave,omitempty"`
+	OnLeave        *bool    `json:"onLeave,omitempty"`
 }
 
 // jsonGroup has the fields of the frame group.
@@ -263,7 +267,7 @@ type jsonGroup struct {
 	Watch                            string
 	Error                            *jsonError
 	Total, Matching, Offset, Pending uint32
-	Counts, Locations                map[string]uint32
+	Counts, Locations, OnLeave       map[string]uint32
 	Order                            []string
 	Members                          []messages.GroupMemberJSON
 }
@@ -271,6 +275,7 @@ type jsonGroup struct {
 func (j *jsonGroup) view() (*messages.GroupView, error) {
 	m := &messages.GroupView{
 		Watch: j.Watch, Total: j.Total, Matching: j.Matching, Offset: j.Offset, Pending: j.Pending, Counts: j.Counts, Locations: j.Locations,
+		OnLeave: j.OnLeave,
 	}
 	if e := j.Error; e != nil {
 		m.Error = &messages.Failure{Code: e.Code, Text: e.Message, RetryAfterMs: e.RetryAfterMs}

@@ -24,8 +24,9 @@ type Presence struct {
 	Unknown      bool      // set by API.Read for a name of which the cluster has never seen a presence
 	Stale        bool      // set by Client.Presence while disconnected; the state may be out of date
 
-	OutsideWorkingHours bool      // the user has set [WorkingHours], and the time is outside them
-	BackAt              time.Time // when out of office ends or work begins; zero if unknown or hidden
+	OutsideWorkingHours bool          // the user has set [WorkingHours], and the time is outside them
+	BackAt              time.Time     // when out of office ends or work begins; zero if unknown or hidden
+	BackOn              presence.Date // the user's day that begins then, after leave in whole days; otherwise 0
 }
 
 // OutOfOffice is set in a [Presence] while the user is out of office. Message may be empty.
@@ -52,6 +53,7 @@ func shown(it *messages.PresenceItem, now time.Time) Presence {
 		User: it.User, UserName: it.UserName, Version: presence.Version(it.Version),
 		LastActive: fromMillis(it.LastActive), Received: now, OutsideWorkingHours: it.OutsideWorkingHours, BackAt: fromMillis(it.BackAt),
 	}
+	p.BackOn, _ = presence.ParseDate(it.BackOn) // BackAt serves for a form that is not known
 	p.Availability, _ = presence.ParseAvailability(it.Availability)
 	p.Activity, _ = presence.ParseActivity(it.Activity)
 	p.Device, _ = presence.ParseDevice(it.Device)

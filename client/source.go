@@ -34,6 +34,7 @@ type App struct {
 	Availability presence.Availability
 	Activity     presence.Activity
 	Duration     time.Duration
+	Idle         time.Duration // time since the user's last input, if the application knows it
 }
 
 // Preferred is the state that the user chooses to show, overriding all devices. By default it is shown only while a
@@ -100,6 +101,10 @@ type Leave struct {
 	Key        string    // chosen by the caller: 1 to 40 characters of a-z, 0-9 and -
 	Start, End time.Time // a zero Start means now
 	Note       string    // shown as the message of [OutOfOffice]
+
+	// FirstDay and LastDay make it leave in whole days of the user. Start and End then count only if the directory has no
+	// time zone for the user, and at nodes up to release 1.0.0.
+	FirstDay, LastDay presence.Date
 }
 
 // Cleared removes a published source. Only the source's type is used, together with the Key of an [App], [Call],
@@ -121,10 +126,9 @@ func (s Device) frame() *messages.SourcePublish {
 }
 
 func (s App) frame() *messages.SourcePublish {
-	return &messages.SourcePublish{
-		Source: "app", Key: s.Key, DurationMs: s.Duration.Milliseconds(),
-		Availability: availability(s.Availability), Activity: activity(s.Activity),
-	}
+	f := Device{Availability: s.Availability, Activity: s.Activity, Idle: s.Idle}.frame()
+	f.Source, f.Key, f.DurationMs = "app", s.Key, s.Duration.Milliseconds()
+	return f
 }
 
 func (s Preferred) frame() *messages.SourcePublish {
@@ -183,6 +187,7 @@ func (s Location) frame() *messages.SourcePublish {
 func (s Leave) frame() *messages.SourcePublish {
 	return &messages.SourcePublish{
 		Source: "leave", Key: s.Key, Start: toMillis(s.Start), End: toMillis(s.End), Note: &messages.Note{Content: s.Note},
+		FirstDay: s.FirstDay.String(), LastDay: s.LastDay.String(),
 	}
 }
 

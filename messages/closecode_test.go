@@ -18,7 +18,7 @@ func TestCloseCodesMatchTheManual(t *testing.T) {
 	table, _, _ = strings.Cut(table, "\n#")
 	means := map[Reconnect]string{
 		ReconnectLater: `with back-off$`, ReconnectNever: `^(-|no)$`, ReconnectFixed: `^after a fix$`,
-		ReconnectToken: `^with a new token$`, ReconnectWait: "^" + strconv.Itoa(int(CloseWait.Seconds())) + " s$",
+		ReconnectToken: `^with a new token(, and at the same node .*)?$`, ReconnectWait: "^" + strconv.Itoa(int(CloseWait.Seconds())) + " s$",
 	}
 	written := map[uint16]bool{}
 	for _, row := range regexp.MustCompile(`(?m)^\| ([\d, ]+) \|.*\| (.*?) \|$`).FindAllStringSubmatch(table, -1) {

@@ -20,6 +20,7 @@ const ConnectorHeartbeat = 30 * time.Second
 const (
 	SubjectCalendar = "calendar"
 	SubjectPhone    = "phone"
+	SubjectTeams    = "teams" // the status in Microsoft Teams
 )
 
 // CheckConnectorName returns an error unless name is valid for a connector. A valid name is also a valid source key.
@@ -36,7 +37,7 @@ type ConnectorReportJSON struct {
 	Process string    `json:"process"` // tells apart the processes that run the same connector
 	Started time.Time `json:"started,omitzero"`
 	Type    string    `json:"type,omitempty"`
-	Subject string    `json:"subject"`           // SubjectCalendar or SubjectPhone
+	Subject string    `json:"subject"`           // one of the Subject constants
 	Links   bool      `json:"links,omitempty"`   // the connector reads the links that people paste
 	People  int       `json:"people,omitempty"`  // the number of people whom the connector covers
 	Stopped bool      `json:"stopped,omitempty"` // this is the last report of a process that shuts down
@@ -102,6 +103,8 @@ type CalendarLinkJSON struct {
 	Mail     string `json:"mail,omitempty"`     // from the directory, or else from the token that added the link
 	TimeZone string `json:"timeZone,omitempty"` // from the directory
 	URL      string `json:"url"`
+	// Account has the person's other addresses, under which they may have declined an invitation. It may be nil.
+	Account *AccountJSON `json:"account,omitempty"`
 	// Added changes if the link is removed and added again. Its calendar must then be published again.
 	Added time.Time `json:"added,omitzero"`
 }

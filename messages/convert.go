@@ -38,7 +38,7 @@ func FromElement(e presence.Element) *Element {
 	switch v := e.Value.(type) {
 	case presence.Session:
 		m.Value = &Element_Session{&Session{
-			Availability: uint32(v.Availability), Activity: uint32(v.Activity), Device: uint32(v.Device),
+			Availability: uint32(v.Availability), Activity: storedActivity(v), Device: uint32(v.Device),
 			App: v.App, Leased: v.Leased, LastActive: v.LastActive, Application: v.Application, Statement: FromStatement(v.Statement),
 		}}
 	case presence.Preferred:
@@ -107,12 +107,28 @@ func ToElement(m *Element) (presence.Element, error) {
 	return e, nil
 }
 
+// mirrored is added to the activity of an application's session whose pair release 1.0.0 would refuse, together with
+// the whole user. That release takes the sum for an activity of the future: it keeps it, and shows the plain availability.
+const mirrored = 128
+
+func storedActivity(s presence.Session) uint32 {
+	if s.Mirrors() {
+		return uint32(s.Activity) + mirrored
+	}
+	return uint32(s.Activity)
+}
+
 func toSession(s *Session) presence.Session {
-	return presence.Session{
+	v := presence.Session{
 		Availability: presence.Availability(s.GetAvailability()), Activity: presence.Activity(s.GetActivity()),
 		Device: presence.Device(s.GetDevice()), App: s.GetApp(), Leased: s.GetLeased(), LastActive: s.GetLastActive(),
 		Application: s.GetApplication(), Statement: ToStatement(s.GetStatement()),
 	}
+	plain := v
+	if plain.Activity -= mirrored; v.Activity >= mirrored && plain.Mirrors() {
+		return plain
+	}
+	return v
 }
 
 // FromStatement converts s to a message. It returns nil for the zero statement.
@@ -151,6 +167,7 @@ func FromCalendar(c presence.Calendar) *Calendar {
 	for _, e := range c.Entries {
 		m.Entries = append(m.Entries, &CalendarEntry{
 			Kind: uint32(e.Kind), Start: e.Start, End: e.End, OpenEnd: e.OpenEnd, Message: presence.WrittenReply(e.Message),
+			FirstDay: uint32(e.FirstDay), LastDay: uint32(e.LastDay),
 		})
 	}
 	return m
@@ -162,7 +179,7 @@ func ToCalendar(m *Calendar) presence.Calendar {
 	for _, e := range m.GetEntries() {
 		c.Entries = append(c.Entries, presence.Entry{
 			Kind: presence.EntryKind(e.GetKind()), Start: e.GetStart(), End: e.GetEnd(), OpenEnd: e.GetOpenEnd(),
-			Message: presence.ReadReply(e.GetMessage()),
+			Message: presence.ReadReply(e.GetMessage()), FirstDay: presence.Date(e.GetFirstDay()), LastDay: presence.Date(e.GetLastDay()),
 		})
 	}
 	return c
@@ -197,7 +214,7 @@ func (m *State) set(s *presence.State) {
 		Availability: uint32(s.Availability), Activity: uint32(s.Activity), Device: uint32(s.Device),
 		LastActive: s.LastActive, OutOfOffice: s.OutOfOffice, OutOfOfficeMessage: s.OutOfOfficeMessage,
 		Note: FromNote(s.Note), Location: FromLocation(s.Location), LocationSource: uint32(s.LocationSource),
-		Forced: s.Forced, ForcedUntil: s.ForcedUntil, WithoutDevice: s.WithoutDevice, BackAt: s.BackAt,
+		Forced: s.Forced, ForcedUntil: s.ForcedUntil, WithoutDevice: s.WithoutDevice, BackAt: s.BackAt, BackOn: uint32(s.BackOn),
 		Since: s.Since, OutsideHours: s.OutsideHours, Agreed: s.Agreed, Hiding: s.Hiding,
 	}
 }
@@ -211,7 +228,8 @@ func ToState(m *State) presence.State {
 		Note: ToNote(m.GetNote()), Location: ToLocation(m.GetLocation()),
 		LocationSource: presence.Source(m.GetLocationSource()),
 		Forced:         m.GetForced(), ForcedUntil: m.GetForcedUntil(), WithoutDevice: m.GetWithoutDevice(), BackAt: m.GetBackAt(),
-		Since: m.GetSince(), OutsideHours: m.GetOutsideHours(), Agreed: m.GetAgreed(), Hiding: m.GetHiding(),
+		BackOn: presence.Date(m.GetBackOn()),
+		Since:  m.GetSince(), OutsideHours: m.GetOutsideHours(), Agreed: m.GetAgreed(), Hiding: m.GetHiding(),
 	}
 }
 

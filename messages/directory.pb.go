@@ -167,6 +167,7 @@ type DirectoryPerson struct {
 	Office        string                 `protobuf:"bytes,16,opt,name=office,proto3" json:"office,omitempty"`
 	Folded        string                 `protobuf:"bytes,17,opt,name=folded,proto3" json:"folded,omitempty"`
 	Former        []string               `protobuf:"bytes,18,rep,name=former,proto3" json:"former,omitempty"`
+	Expires       int64                  `protobuf:"varint,19,opt,name=expires,proto3" json:"expires,omitempty"` // the leaving date, in Unix seconds
 	Versions      *FieldVersions         `protobuf:"bytes,100,opt,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -326,6 +327,13 @@ func (x *DirectoryPerson) GetFormer() []string {
 		return x.Former
 	}
 	return nil
+}
+
+func (x *DirectoryPerson) GetExpires() int64 {
+	if x != nil {
+		return x.Expires
+	}
+	return 0
 }
 
 func (x *DirectoryPerson) GetVersions() *FieldVersions {
@@ -920,7 +928,7 @@ const file_directory_proto_rawDesc = "" +
 	"attachment\x18\x05 \x01(\fR\n" +
 	"attachment\",\n" +
 	"\x04Rows\x12$\n" +
-	"\x04rows\x18e \x03(\v2\x10.rollcall.v1.RowR\x04rows\"\xb4\x04\n" +
+	"\x04rows\x18e \x03(\v2\x10.rollcall.v1.RowR\x04rows\"\xce\x04\n" +
 	"\x0fDirectoryPerson\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\rR\x06source\x12\x1b\n" +
 	"\tsource_id\x18\x02 \x01(\tR\bsourceId\x12\x1f\n" +
@@ -945,7 +953,8 @@ const file_directory_proto_rawDesc = "" +
 	"\ttime_zone\x18\x0f \x01(\tR\btimeZone\x12\x16\n" +
 	"\x06office\x18\x10 \x01(\tR\x06office\x12\x16\n" +
 	"\x06folded\x18\x11 \x01(\tR\x06folded\x12\x16\n" +
-	"\x06former\x18\x12 \x03(\tR\x06former\x126\n" +
+	"\x06former\x18\x12 \x03(\tR\x06former\x12\x18\n" +
+	"\aexpires\x18\x13 \x01(\x03R\aexpires\x126\n" +
 	"\bversions\x18d \x01(\v2\x1a.rollcall.v1.FieldVersionsR\bversions\"\xfe\x01\n" +
 	"\x0eDirectoryGroup\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\rR\x06source\x12\x1b\n" +

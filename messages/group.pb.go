@@ -33,6 +33,7 @@ type WatchGroup struct {
 	Availabilities []string               `protobuf:"bytes,5,rep,name=availabilities,proto3" json:"availabilities,omitempty"`           // filter; empty lets everybody pass
 	Locations      []string               `protobuf:"bytes,6,rep,name=locations,proto3" json:"locations,omitempty"`                     // filter by location type; empty lets everybody pass
 	OrOnLeave      bool                   `protobuf:"varint,7,opt,name=or_on_leave,json=orOnLeave,proto3" json:"or_on_leave,omitempty"` // members who are out of office or have time off pass the filter availabilities
+	OnLeave        *bool                  `protobuf:"varint,8,opt,name=on_leave,json=onLeave,proto3,oneof" json:"on_leave,omitempty"`   // filter: only the members who are out of office or have time off, or only the others
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -116,6 +117,13 @@ func (x *WatchGroup) GetOrOnLeave() bool {
 	return false
 }
 
+func (x *WatchGroup) GetOnLeave() bool {
+	if x != nil && x.OnLeave != nil {
+		return *x.OnLeave
+	}
+	return false
+}
+
 type UnwatchGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Watch         string                 `protobuf:"bytes,1,opt,name=watch,proto3" json:"watch,omitempty"`
@@ -164,7 +172,7 @@ var File_group_proto protoreflect.FileDescriptor
 
 const file_group_proto_rawDesc = "" +
 	"\n" +
-	"\x17rollcall/v1/group.proto\x12\vrollcall.v1\"\xca\x01\n" +
+	"\x17rollcall/v1/group.proto\x12\vrollcall.v1\"\xf7\x01\n" +
 	"\n" +
 	"WatchGroup\x12\x14\n" +
 	"\x05watch\x18\x01 \x01(\tR\x05watch\x12\x14\n" +
@@ -173,7 +181,9 @@ const file_group_proto_rawDesc = "" +
 	"\x04size\x18\x04 \x01(\rR\x04size\x12&\n" +
 	"\x0eavailabilities\x18\x05 \x03(\tR\x0eavailabilities\x12\x1c\n" +
 	"\tlocations\x18\x06 \x03(\tR\tlocations\x12\x1e\n" +
-	"\vor_on_leave\x18\a \x01(\bR\torOnLeave\"$\n" +
+	"\vor_on_leave\x18\a \x01(\bR\torOnLeave\x12\x1e\n" +
+	"\bon_leave\x18\b \x01(\bH\x00R\aonLeave\x88\x01\x01B\v\n" +
+	"\t_on_leave\"$\n" +
 	"\fUnwatchGroup\x12\x14\n" +
 	"\x05watch\x18\x01 \x01(\tR\x05watchB\x13Z\x11rollcall/messagesb\x06proto3"
 
@@ -207,6 +217,7 @@ func file_group_proto_init() {
 	if File_group_proto != nil {
 		return
 	}
+	file_group_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

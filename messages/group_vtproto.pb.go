@@ -48,6 +48,16 @@ func (m *WatchGroup) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OnLeave != nil {
+		i--
+		if *m.OnLeave {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.OrOnLeave {
 		i--
 		if m.OrOnLeave {
@@ -176,6 +186,9 @@ func (m *WatchGroup) SizeVT() (n int) {
 		}
 	}
 	if m.OrOnLeave {
+		n += 2
+	}
+	if m.OnLeave != nil {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -411,6 +424,27 @@ func (m *WatchGroup) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OrOnLeave = bool(v != 0)
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OnLeave", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			b := bool(v != 0)
+			m.OnLeave = &b
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

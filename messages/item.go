@@ -24,6 +24,7 @@ type ItemJSON struct {
 
 	OutsideWorkingHours bool   `json:"outsideWorkingHours,omitempty"`
 	BackAt              string `json:"backAt,omitempty"` // when out of office ends or work begins
+	BackOn              string `json:"backOn,omitempty"` // the user's day that begins then, after leave in whole days
 }
 
 // OOFJSON is present in an item while the user is out of office.
@@ -59,6 +60,7 @@ func Item(user string, v presence.Version, s presence.State) ItemJSON {
 		User: user, Version: v.String(),
 		Availability: s.Availability.String(), Activity: s.Activity.OrPlain(s.Availability).String(),
 		LastActive: TimeJSON(s.LastActive), OutsideWorkingHours: s.OutsideHours, BackAt: TimeJSON(int64(s.BackAt) * 1000),
+		BackOn: s.BackOn.String(),
 	}
 	if s.Device != presence.DeviceUnknown {
 		it.Device = s.Device.String()
@@ -111,6 +113,7 @@ func ProtoItem(user string, v presence.Version, s presence.State) *PresenceItem 
 		User: user, Version: uint64(v), Availability: s.Availability.String(), Activity: s.Activity.OrPlain(s.Availability).String(),
 		LastActive: s.LastActive, OutOfOffice: s.OutOfOffice, OutOfOfficeMessage: s.OutOfOfficeMessage,
 		Note: FromNote(s.Note), PlaceId: s.Location.PlaceID, OutsideWorkingHours: s.OutsideHours, BackAt: int64(s.BackAt) * 1000,
+		BackOn: s.BackOn.String(),
 	}
 	if s.Device != presence.DeviceUnknown {
 		it.Device = s.Device.String()

@@ -407,7 +407,7 @@ func (*Element_Watch) isElement_Value() {}
 type Session struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Availability  uint32                 `protobuf:"varint,1,opt,name=availability,proto3" json:"availability,omitempty"`
-	Activity      uint32                 `protobuf:"varint,2,opt,name=activity,proto3" json:"activity,omitempty"`
+	Activity      uint32                 `protobuf:"varint,2,opt,name=activity,proto3" json:"activity,omitempty"` // 128 more for an application's pair that release 1.0.0 would refuse
 	Device        uint32                 `protobuf:"varint,3,opt,name=device,proto3" json:"device,omitempty"`
 	App           bool                   `protobuf:"varint,4,opt,name=app,proto3" json:"app,omitempty"`
 	Leased        bool                   `protobuf:"varint,5,opt,name=leased,proto3" json:"leased,omitempty"`
@@ -773,6 +773,8 @@ type CalendarEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	OpenEnd       bool                   `protobuf:"varint,180,opt,name=open_end,json=openEnd,proto3" json:"open_end,omitempty"`
+	FirstDay      uint32                 `protobuf:"varint,200,opt,name=first_day,json=firstDay,proto3" json:"first_day,omitempty"` // days since 1970, or 0
+	LastDay       uint32                 `protobuf:"varint,201,opt,name=last_day,json=lastDay,proto3" json:"last_day,omitempty"`
 	Start         int64                  `protobuf:"varint,2,opt,name=start,proto3" json:"start,omitempty"` // Unix ms
 	End           int64                  `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`     // Unix ms
 	Message       string                 `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
@@ -822,6 +824,20 @@ func (x *CalendarEntry) GetOpenEnd() bool {
 		return x.OpenEnd
 	}
 	return false
+}
+
+func (x *CalendarEntry) GetFirstDay() uint32 {
+	if x != nil {
+		return x.FirstDay
+	}
+	return 0
+}
+
+func (x *CalendarEntry) GetLastDay() uint32 {
+	if x != nil {
+		return x.LastDay
+	}
+	return 0
 }
 
 func (x *CalendarEntry) GetStart() int64 {
@@ -1455,6 +1471,7 @@ type State struct {
 	Hiding             bool                   `protobuf:"varint,142,opt,name=hiding,proto3" json:"hiding,omitempty"`
 	WithoutDevice      bool                   `protobuf:"varint,180,opt,name=without_device,json=withoutDevice,proto3" json:"without_device,omitempty"`
 	BackAt             uint32                 `protobuf:"varint,181,opt,name=back_at,json=backAt,proto3" json:"back_at,omitempty"` // Unix seconds
+	BackOn             uint32                 `protobuf:"varint,200,opt,name=back_on,json=backOn,proto3" json:"back_on,omitempty"` // days since 1970, or 0
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1604,6 +1621,13 @@ func (x *State) GetWithoutDevice() bool {
 func (x *State) GetBackAt() uint32 {
 	if x != nil {
 		return x.BackAt
+	}
+	return 0
+}
+
+func (x *State) GetBackOn() uint32 {
+	if x != nil {
+		return x.BackOn
 	}
 	return 0
 }
@@ -2039,10 +2063,12 @@ const file_presence_proto_rawDesc = "" +
 	"\tpublished\x18\x03 \x01(\x03R\tpublished\x12\x16\n" +
 	"\x06expiry\x18\x04 \x01(\x03R\x06expiry\"@\n" +
 	"\bCalendar\x124\n" +
-	"\aentries\x18\x01 \x03(\v2\x1a.rollcall.v1.CalendarEntryR\aentries\"\x81\x01\n" +
+	"\aentries\x18\x01 \x03(\v2\x1a.rollcall.v1.CalendarEntryR\aentries\"\xbb\x01\n" +
 	"\rCalendarEntry\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1a\n" +
-	"\bopen_end\x18\xb4\x01 \x01(\bR\aopenEnd\x12\x14\n" +
+	"\bopen_end\x18\xb4\x01 \x01(\bR\aopenEnd\x12\x1c\n" +
+	"\tfirst_day\x18\xc8\x01 \x01(\rR\bfirstDay\x12\x1a\n" +
+	"\blast_day\x18\xc9\x01 \x01(\rR\alastDay\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x03 \x01(\x03R\x03end\x12\x18\n" +
 	"\amessage\x18\x04 \x01(\tR\amessage\"b\n" +
@@ -2091,7 +2117,7 @@ const file_presence_proto_rawDesc = "" +
 	"\x06states\x18\t \x01(\fR\x06states\x12(\n" +
 	"\x10lower_case_maker\x18\n" +
 	" \x01(\tR\x0elowerCaseMaker\x12!\n" +
-	"\ftoken_issued\x18\v \x01(\x03R\vtokenIssued\"\xc5\x04\n" +
+	"\ftoken_issued\x18\v \x01(\x03R\vtokenIssued\"\xdf\x04\n" +
 	"\x05State\x12\"\n" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x16\n" +
@@ -2111,7 +2137,8 @@ const file_presence_proto_rawDesc = "" +
 	"\x06agreed\x18\x8d\x01 \x01(\bR\x06agreed\x12\x17\n" +
 	"\x06hiding\x18\x8e\x01 \x01(\bR\x06hiding\x12&\n" +
 	"\x0ewithout_device\x18\xb4\x01 \x01(\bR\rwithoutDevice\x12\x18\n" +
-	"\aback_at\x18\xb5\x01 \x01(\rR\x06backAt\"\xaa\x01\n" +
+	"\aback_at\x18\xb5\x01 \x01(\rR\x06backAt\x12\x18\n" +
+	"\aback_on\x18\xc8\x01 \x01(\rR\x06backOn\"\xaa\x01\n" +
 	"\x06Stored\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +

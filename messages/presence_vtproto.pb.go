@@ -779,6 +779,20 @@ func (m *CalendarEntry) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LastDay != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LastDay))
+		i--
+		dAtA[i] = 0xc
+		i--
+		dAtA[i] = 0xc8
+	}
+	if m.FirstDay != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.FirstDay))
+		i--
+		dAtA[i] = 0xc
+		i--
+		dAtA[i] = 0xc0
+	}
 	if m.OpenEnd {
 		i--
 		if m.OpenEnd {
@@ -1399,6 +1413,13 @@ func (m *State) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.BackOn != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BackOn))
+		i--
+		dAtA[i] = 0xc
+		i--
+		dAtA[i] = 0xc0
 	}
 	if m.BackAt != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BackAt))
@@ -2228,6 +2249,12 @@ func (m *CalendarEntry) SizeVT() (n int) {
 	if m.OpenEnd {
 		n += 3
 	}
+	if m.FirstDay != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.FirstDay))
+	}
+	if m.LastDay != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.LastDay))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2506,6 +2533,9 @@ func (m *State) SizeVT() (n int) {
 	}
 	if m.BackAt != 0 {
 		n += 2 + protohelpers.SizeOfVarint(uint64(m.BackAt))
+	}
+	if m.BackOn != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.BackOn))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -4322,6 +4352,44 @@ func (m *CalendarEntry) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.OpenEnd = bool(v != 0)
+		case 200:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field FirstDay", wireType)
+			}
+			m.FirstDay = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.FirstDay |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 201:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LastDay", wireType)
+			}
+			m.LastDay = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LastDay |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6138,6 +6206,25 @@ func (m *State) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.BackAt |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 200:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BackOn", wireType)
+			}
+			m.BackOn = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.BackOn |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -402,6 +402,8 @@ type SourcePublish struct {
 	EndsWithDay   bool                   `protobuf:"varint,181,opt,name=ends_with_day,json=endsWithDay,proto3" json:"ends_with_day,omitempty"`     // for the source location: it ends with the user's day
 	Start         int64                  `protobuf:"varint,182,opt,name=start,proto3" json:"start,omitempty"`                                      // for the source leave, in Unix ms; 0 means now
 	End           int64                  `protobuf:"varint,183,opt,name=end,proto3" json:"end,omitempty"`                                          // for the source leave, in Unix ms
+	FirstDay      string                 `protobuf:"bytes,200,opt,name=first_day,json=firstDay,proto3" json:"first_day,omitempty"`                 // for the source leave: the user's days, as 2030-07-01, in place of start and end
+	LastDay       string                 `protobuf:"bytes,201,opt,name=last_day,json=lastDay,proto3" json:"last_day,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -560,6 +562,20 @@ func (x *SourcePublish) GetEnd() int64 {
 		return x.End
 	}
 	return 0
+}
+
+func (x *SourcePublish) GetFirstDay() string {
+	if x != nil {
+		return x.FirstDay
+	}
+	return ""
+}
+
+func (x *SourcePublish) GetLastDay() string {
+	if x != nil {
+		return x.LastDay
+	}
+	return ""
 }
 
 type WatchRequest struct {
@@ -1406,6 +1422,7 @@ type PresenceItem struct {
 	UserName            string                 `protobuf:"bytes,13,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // set if this connection asked for the user by name
 	OutsideWorkingHours bool                   `protobuf:"varint,140,opt,name=outside_working_hours,json=outsideWorkingHours,proto3" json:"outside_working_hours,omitempty"`
 	BackAt              int64                  `protobuf:"varint,180,opt,name=back_at,json=backAt,proto3" json:"back_at,omitempty"` // when out of office ends or work begins, in Unix ms
+	BackOn              string                 `protobuf:"bytes,200,opt,name=back_on,json=backOn,proto3" json:"back_on,omitempty"`  // the user's day that begins then, as 2030-07-15, after leave in whole days
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -1545,6 +1562,13 @@ func (x *PresenceItem) GetBackAt() int64 {
 	return 0
 }
 
+func (x *PresenceItem) GetBackOn() string {
+	if x != nil {
+		return x.BackOn
+	}
+	return ""
+}
+
 // GroupView is the state of a watched group as the viewer may see it. It has all numbers, but only the members that
 // have changed.
 type GroupView struct {
@@ -1560,6 +1584,7 @@ type GroupView struct {
 	Pending       uint32                 `protobuf:"varint,9,opt,name=pending,proto3" json:"pending,omitempty"` // members whose state is not known yet
 	Order         *GroupOrder            `protobuf:"bytes,10,opt,name=order,proto3" json:"order,omitempty"`     // not set if the window has the same members in the same order as before
 	Members       []*GroupMember         `protobuf:"bytes,11,rep,name=members,proto3" json:"members,omitempty"`
+	OnLeave       map[string]uint32      `protobuf:"bytes,12,rep,name=on_leave,json=onLeave,proto3" json:"on_leave,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // those of counts who are out of office or have time off; only the numbers above 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1667,6 +1692,13 @@ func (x *GroupView) GetOrder() *GroupOrder {
 func (x *GroupView) GetMembers() []*GroupMember {
 	if x != nil {
 		return x.Members
+	}
+	return nil
+}
+
+func (x *GroupView) GetOnLeave() map[string]uint32 {
+	if x != nil {
+		return x.OnLeave
 	}
 	return nil
 }
@@ -2087,7 +2119,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x03ack\x18\x05 \x01(\x04R\x03ack\x12\x1b\n" +
 	"\tlazy_acks\x18\x06 \x01(\bR\blazyAcks\x12#\n" +
 	"\runstored_list\x18\a \x01(\bR\funstoredList\x12\x18\n" +
-	"\amovable\x18\b \x01(\bR\amovable\"\xc2\x04\n" +
+	"\amovable\x18\b \x01(\bR\amovable\"\xfc\x04\n" +
 	"\rSourcePublish\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -2108,7 +2140,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x0ewithout_device\x18\xb4\x01 \x01(\bR\rwithoutDevice\x12#\n" +
 	"\rends_with_day\x18\xb5\x01 \x01(\bR\vendsWithDay\x12\x15\n" +
 	"\x05start\x18\xb6\x01 \x01(\x03R\x05start\x12\x11\n" +
-	"\x03end\x18\xb7\x01 \x01(\x03R\x03endB\n" +
+	"\x03end\x18\xb7\x01 \x01(\x03R\x03end\x12\x1c\n" +
+	"\tfirst_day\x18\xc8\x01 \x01(\tR\bfirstDay\x12\x1a\n" +
+	"\blast_day\x18\xc9\x01 \x01(\tR\alastDayB\n" +
 	"\n" +
 	"\b_idle_ms\"R\n" +
 	"\fWatchRequest\x12\x10\n" +
@@ -2173,7 +2207,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05users\x18\x04 \x03(\tR\x05users\"J\n" +
 	"\x05Batch\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12/\n" +
-	"\x05items\x18\x02 \x03(\v2\x19.rollcall.v1.PresenceItemR\x05items\"\x88\x04\n" +
+	"\x05items\x18\x02 \x03(\v2\x19.rollcall.v1.PresenceItemR\x05items\"\xa2\x04\n" +
 	"\fPresenceItem\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\"\n" +
@@ -2191,7 +2225,8 @@ const file_wire_proto_rawDesc = "" +
 	"\bplace_id\x18\f \x01(\tR\aplaceId\x12\x1b\n" +
 	"\tuser_name\x18\r \x01(\tR\buserName\x123\n" +
 	"\x15outside_working_hours\x18\x8c\x01 \x01(\bR\x13outsideWorkingHours\x12\x18\n" +
-	"\aback_at\x18\xb4\x01 \x01(\x03R\x06backAt\"\xaa\x04\n" +
+	"\aback_at\x18\xb4\x01 \x01(\x03R\x06backAt\x12\x18\n" +
+	"\aback_on\x18\xc8\x01 \x01(\tR\x06backOn\"\xa6\x05\n" +
 	"\tGroupView\x12\x14\n" +
 	"\x05watch\x18\x01 \x01(\tR\x05watch\x12*\n" +
 	"\x05error\x18\x02 \x01(\v2\x14.rollcall.v1.FailureR\x05error\x12\x1a\n" +
@@ -2204,11 +2239,15 @@ const file_wire_proto_rawDesc = "" +
 	"\apending\x18\t \x01(\rR\apending\x12-\n" +
 	"\x05order\x18\n" +
 	" \x01(\v2\x17.rollcall.v1.GroupOrderR\x05order\x122\n" +
-	"\amembers\x18\v \x03(\v2\x18.rollcall.v1.GroupMemberR\amembers\x1a9\n" +
+	"\amembers\x18\v \x03(\v2\x18.rollcall.v1.GroupMemberR\amembers\x12>\n" +
+	"\bon_leave\x18\f \x03(\v2#.rollcall.v1.GroupView.OnLeaveEntryR\aonLeave\x1a9\n" +
 	"\vCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a<\n" +
 	"\x0eLocationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a:\n" +
+	"\fOnLeaveEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\"\n" +
 	"\n" +
@@ -2260,7 +2299,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),   // 0: rollcall.v1.ClientFrame
 	(*Hello)(nil),         // 1: rollcall.v1.Hello
@@ -2286,14 +2325,15 @@ var file_wire_proto_goTypes = []any{
 	nil,                   // 21: rollcall.v1.Done.IdsEntry
 	nil,                   // 22: rollcall.v1.GroupView.CountsEntry
 	nil,                   // 23: rollcall.v1.GroupView.LocationsEntry
-	(*WatchGroup)(nil),    // 24: rollcall.v1.WatchGroup
-	(*UnwatchGroup)(nil),  // 25: rollcall.v1.UnwatchGroup
-	(*EnterRoom)(nil),     // 26: rollcall.v1.EnterRoom
-	(*LeaveRoom)(nil),     // 27: rollcall.v1.LeaveRoom
-	(*Note)(nil),          // 28: rollcall.v1.Note
-	(*Calendar)(nil),      // 29: rollcall.v1.Calendar
-	(*Call)(nil),          // 30: rollcall.v1.Call
-	(*RoomMember)(nil),    // 31: rollcall.v1.RoomMember
+	nil,                   // 24: rollcall.v1.GroupView.OnLeaveEntry
+	(*WatchGroup)(nil),    // 25: rollcall.v1.WatchGroup
+	(*UnwatchGroup)(nil),  // 26: rollcall.v1.UnwatchGroup
+	(*EnterRoom)(nil),     // 27: rollcall.v1.EnterRoom
+	(*LeaveRoom)(nil),     // 28: rollcall.v1.LeaveRoom
+	(*Note)(nil),          // 29: rollcall.v1.Note
+	(*Calendar)(nil),      // 30: rollcall.v1.Calendar
+	(*Call)(nil),          // 31: rollcall.v1.Call
+	(*RoomMember)(nil),    // 32: rollcall.v1.RoomMember
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: rollcall.v1.ClientFrame.hello:type_name -> rollcall.v1.Hello
@@ -2304,13 +2344,13 @@ var file_wire_proto_depIdxs = []int32{
 	6,  // 5: rollcall.v1.ClientFrame.activity:type_name -> rollcall.v1.Activity
 	7,  // 6: rollcall.v1.ClientFrame.token:type_name -> rollcall.v1.TokenRefresh
 	8,  // 7: rollcall.v1.ClientFrame.bye:type_name -> rollcall.v1.Bye
-	24, // 8: rollcall.v1.ClientFrame.watch_group:type_name -> rollcall.v1.WatchGroup
-	25, // 9: rollcall.v1.ClientFrame.unwatch_group:type_name -> rollcall.v1.UnwatchGroup
-	26, // 10: rollcall.v1.ClientFrame.enter_room:type_name -> rollcall.v1.EnterRoom
-	27, // 11: rollcall.v1.ClientFrame.leave_room:type_name -> rollcall.v1.LeaveRoom
-	28, // 12: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
-	29, // 13: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
-	30, // 14: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
+	25, // 8: rollcall.v1.ClientFrame.watch_group:type_name -> rollcall.v1.WatchGroup
+	26, // 9: rollcall.v1.ClientFrame.unwatch_group:type_name -> rollcall.v1.UnwatchGroup
+	27, // 10: rollcall.v1.ClientFrame.enter_room:type_name -> rollcall.v1.EnterRoom
+	28, // 11: rollcall.v1.ClientFrame.leave_room:type_name -> rollcall.v1.LeaveRoom
+	29, // 12: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
+	30, // 13: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
+	31, // 14: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
 	10, // 15: rollcall.v1.ServerFrame.welcome:type_name -> rollcall.v1.Welcome
 	11, // 16: rollcall.v1.ServerFrame.done:type_name -> rollcall.v1.Done
 	12, // 17: rollcall.v1.ServerFrame.error:type_name -> rollcall.v1.Failure
@@ -2321,21 +2361,22 @@ var file_wire_proto_depIdxs = []int32{
 	18, // 22: rollcall.v1.ServerFrame.room:type_name -> rollcall.v1.RoomView
 	21, // 23: rollcall.v1.Done.ids:type_name -> rollcall.v1.Done.IdsEntry
 	14, // 24: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
-	28, // 25: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
+	29, // 25: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
 	12, // 26: rollcall.v1.GroupView.error:type_name -> rollcall.v1.Failure
 	22, // 27: rollcall.v1.GroupView.counts:type_name -> rollcall.v1.GroupView.CountsEntry
 	23, // 28: rollcall.v1.GroupView.locations:type_name -> rollcall.v1.GroupView.LocationsEntry
 	16, // 29: rollcall.v1.GroupView.order:type_name -> rollcall.v1.GroupOrder
 	17, // 30: rollcall.v1.GroupView.members:type_name -> rollcall.v1.GroupMember
-	14, // 31: rollcall.v1.GroupMember.presence:type_name -> rollcall.v1.PresenceItem
-	12, // 32: rollcall.v1.RoomView.error:type_name -> rollcall.v1.Failure
-	31, // 33: rollcall.v1.RoomView.members:type_name -> rollcall.v1.RoomMember
-	31, // 34: rollcall.v1.RoomView.typing:type_name -> rollcall.v1.RoomMember
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	24, // 31: rollcall.v1.GroupView.on_leave:type_name -> rollcall.v1.GroupView.OnLeaveEntry
+	14, // 32: rollcall.v1.GroupMember.presence:type_name -> rollcall.v1.PresenceItem
+	12, // 33: rollcall.v1.RoomView.error:type_name -> rollcall.v1.Failure
+	32, // 34: rollcall.v1.RoomView.members:type_name -> rollcall.v1.RoomMember
+	32, // 35: rollcall.v1.RoomView.typing:type_name -> rollcall.v1.RoomMember
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -2377,7 +2418,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

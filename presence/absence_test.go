@@ -111,6 +111,22 @@ func TestReturnFromLeave(t *testing.T) {
 	d.shows("23 18:00 OutOfOffice, back 26 09:00", "24 00:00 Offline, back 26 09:00", "26 09:00 Offline Office")
 }
 
+func TestLeaveInDaysBridgesAWeekendAndHidesAnEarlierLocation(t *testing.T) {
+	d := newDiary(t)
+	d.put(LocationKey(Manual), Location{Type: LocationOffice}, "31 00:00")
+	for _, week := range [][2]string{{"12 00:00", "17 00:00"}, {"19 00:00", "22 00:00"}} {
+		leave := d.out(week[0], week[1], false)
+		leave.Entries[0].FirstDay, leave.Entries[0].LastDay = DateOf(d.at(week[0])), DateOf(d.at(week[1]))-1
+		d.put(LeaveKey(week[0][:2]), leave, week[1])
+	}
+	d.shows("11 12:00 Offline Office", "12 00:00 OutOfOffice, back 22 00:00")
+	if s, _ := Aggregate(&d.Record, d.at("13 10:00"), DefaultRules); s.Public().BackOn.String() != "2026-10-22" {
+		t.Errorf("back on %v", s.BackOn)
+	}
+	d.apply("20 09:00", Mutation{Key: LocationKey(Manual), Value: Location{Type: LocationRemote}})
+	d.shows("20 09:00 OutOfOffice Remote, back 22 00:00", "22 00:00 Offline Remote")
+}
+
 func TestUnknownEndGivesNoReturn(t *testing.T) {
 	for _, others := range []int{0, MaxLeave} { // so many calendars are joined
 		d, key := newDiary(t), KeyedCalendarKey("work")

@@ -34,8 +34,8 @@ func TestManualListsTheLegalPairs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := regexp.MustCompile("(?m)^\\| `(\\w+)` \\|([^|]+)\\|( yes | )\\|( yes | )\\|( yes | )\\|$").FindAllStringSubmatch(string(page), -1)
-	for column, by := range []setter{byClient, byApp, byPreference} {
+	rows := regexp.MustCompile("(?m)^\\| `(\\w+)` \\|([^|]+)\\|( yes | )\\|( yes | )\\|( yes | )\\|( yes | )\\|$").FindAllStringSubmatch(string(page), -1)
+	for column, by := range []setter{byClient, byAppSource, byPreference, byApp} {
 		var documented, legal []string
 		for _, row := range rows {
 			for activity := range strings.SplitSeq(row[2], ",") {

@@ -16,6 +16,7 @@ type State struct {
 	OutsideHours       bool  // the time is outside the user's working hours
 	Agreed             bool  // the user has agreed to be shown; not public
 	Hiding             bool  // the user sees nobody else because of [Rules.Mutual]; not public
+	WithoutDevice      bool  // the preferred presence has [Preferred.WithoutDevice]; shown to the user only
 	LastActive         int64 // last activity on any device in Unix milliseconds; 0 if unknown or hidden
 	Since              int64 // when the status began, in Unix milliseconds. Aggregate leaves it 0; see [State.Began]. Not public.
 	OutOfOfficeMessage string
@@ -23,7 +24,7 @@ type State struct {
 	Location           Location
 	LocationSource     Source
 	Forced             bool   // a preferred presence is in force; shown to the user only
-	WithoutDevice      bool   // the preferred presence has [Preferred.WithoutDevice]; shown to the user only
+	BackOn             Date   // the user's day that begins at BackAt, after leave in whole days; otherwise 0
 	BackAt             uint32 // when out of office ends or work begins, or 0 if viewers may not know. In Unix seconds, to keep State small.
 	ForcedUntil        int64  // expiry of the preferred presence in Unix milliseconds, or 0 for never; shown to the user only
 }
@@ -180,11 +181,14 @@ func (v *view) state() State {
 	if v.unseen {
 		s.LastActive = 0
 	}
+	if v.hasLeave && !v.hidesLeave && v.leaveHidesLocation(&s) && s.Location.Type != LocationTimeOff {
+		s.Location, s.LocationSource = Location{}, SourceNone
+	}
 	if v.hours.Location != nil {
 		v.fillHours(&s)
 	}
 	if (s.OutOfOffice || s.OutsideHours && v.hours.ShowReturn) && !v.appearsOffline() {
-		s.BackAt = v.backAt()
+		s.BackAt, s.BackOn = v.back()
 	}
 	s.Agreed, s.Hiding = v.agreed, v.rules.Mutual && v.appearsOffline()
 	return s

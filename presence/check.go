@@ -194,7 +194,7 @@ func pairIn(v Value) (pair, setter) {
 	switch v := v.(type) {
 	case Session:
 		if v.App {
-			return pair{v.Availability, v.Activity}, byApp
+			return pair{v.Availability, v.Activity}, byAppSource
 		}
 		return pair{v.Availability, v.Activity}, byClient
 	case Preferred:

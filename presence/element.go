@@ -107,6 +107,11 @@ type Session struct {
 	Statement Statement // decides how long a leased session counts; only a node sets it
 }
 
+// Mirrors reports whether s is an application's, with a pair that only [CheckAppSource] allows.
+func (s Session) Mirrors() bool {
+	return s.App && byAppSource.allows(s.Activity).has(s.Availability) && !byApp.allows(s.Activity).has(s.Availability)
+}
+
 // Preferred is the presence that the user has chosen. It overrides sessions, calls and the calendar, but by default is
 // shown only while the user has a live session, or in place of a call or meeting under [Rules.WithoutDevice].
 type Preferred struct {
@@ -130,10 +135,12 @@ type Calendar struct{ Entries []Entry }
 // Entry is a calendar entry. It runs from Start until just before End, both in Unix milliseconds. Message is the
 // automatic reply of an OutOfOffice entry.
 type Entry struct {
-	Kind       EntryKind
-	OpenEnd    bool // the absence may last beyond End, so viewers get no [State.BackAt]
-	Start, End int64
-	Message    string
+	Kind    EntryKind
+	OpenEnd bool // the absence may last beyond End, so viewers get no [State.BackAt]
+	// FirstDay and LastDay are the user's days from Start and until End. They are set only for leave in whole days.
+	FirstDay, LastDay Date
+	Start, End        int64
+	Message           string
 }
 
 // Call is a call in progress. Parties includes the user.
@@ -436,6 +443,8 @@ func compareEntries(a, b Entry) int {
 		cmp.Compare(a.Kind, b.Kind),
 		cmp.Compare(a.Message, b.Message),
 		compareBool(a.OpenEnd, b.OpenEnd),
+		cmp.Compare(a.FirstDay, b.FirstDay),
+		cmp.Compare(a.LastDay, b.LastDay),
 	)
 }
 

@@ -196,12 +196,11 @@ var preferredRows = []row{
 	{35, "Busy/InACall cannot be preferred; the answer", inferred, func(u *user) {
 		u.refused(ErrPair, u.prefer("Busy/InACall", 0))
 	}},
-	{36, "an app cannot set Busy/Busy", false, func(u *user) {
-		u.refused(ErrPair, u.app("1", "Busy/Busy", hour))
+	{36, "an app cannot set Offline", false, func(u *user) {
+		u.refused(ErrPair, u.app("1", "Offline/OffWork", hour))
 	}},
-	{37, "an app cannot set what the calendar says", false, func(u *user) {
+	{37, "an app cannot set out of office", false, func(u *user) {
 		u.must(u.client("1", "Available/Available", Desktop))
-		u.refused(ErrPair, u.app("2", "Busy/InAMeeting", hour))
 		u.refused(ErrPair, u.app("2", "Available/OutOfOffice", hour))
 		u.want("Available/Available")
 	}},

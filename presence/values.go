@@ -65,7 +65,8 @@ const (
 //
 // Among states with the same availability, the one with the higher rank is shown. client, app and preferred list the
 // availabilities with which each source may set the activity. The last two columns follow Microsoft Graph's setPresence
-// and setUserPreferredPresence. An activity without any is only derived, for example from the calendar.
+// and setUserPreferredPresence. An activity without any is only derived, for example from the calendar, or mirrored from
+// another system: see [CheckAppSource].
 var activities = [...]struct {
 	name                   string
 	rank                   uint8
@@ -186,6 +187,7 @@ const (
 	byClient setter = iota + 1
 	byApp
 	byPreference
+	byAppSource // the native source app, which can mirror another system
 )
 
 // allows returns the availabilities with which s may set the activity a.
@@ -193,7 +195,11 @@ func (s setter) allows(a Activity) availabilitySet {
 	switch {
 	case !a.known():
 		return 0
-	case s == byClient:
+	case s == byAppSource && a == ActInAMeeting:
+		return setOf(Busy, BusyIdle)
+	case s == byAppSource && a == ActFocusing:
+		return setOf(DoNotDisturb)
+	case s == byClient, s == byAppSource:
 		return activities[a].client
 	case s == byApp:
 		return activities[a].app
@@ -229,7 +235,11 @@ func (s setter) check(p pair) error {
 // CheckClient returns [ErrPair] unless a client may publish the pair for its own device.
 func CheckClient(a Availability, act Activity) error { return byClient.check(pair{a, act}) }
 
-// CheckAppSession returns [ErrPair] unless an application may set the pair in a session.
+// CheckAppSource returns [ErrPair] unless an application may set the pair through the native protocol. That allows what a
+// client may publish, and a meeting and focus time.
+func CheckAppSource(a Availability, act Activity) error { return byAppSource.check(pair{a, act}) }
+
+// CheckAppSession returns [ErrPair] unless the pair is one of the five that Microsoft Graph's setPresence allows.
 func CheckAppSession(a Availability, act Activity) error { return byApp.check(pair{a, act}) }
 
 // CheckPreferred returns [ErrPair] unless a user may choose the pair as preferred presence.

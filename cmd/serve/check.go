@@ -26,7 +26,8 @@ import (
 func (s *Flags) Verify(ctx context.Context) error {
 	found := errors.Join(
 		errorOf(s.mode()), s.checkBlanks(), s.checkName(), s.checkLimits(), checkFeedRetention(s),
-		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen), s.checkPorts(), s.checkData(),
+		checkListener("--listen", s.Listen), checkListener("--admin-listen", s.AdminListen), checkListener("--redirect-listen", s.RedirectListen),
+		s.checkPorts(), s.checkData(),
 		errorOf(s.level()), errorOf(s.collector()), errorOf(s.ack()), errorOf(s.base(&net.TCPAddr{})), s.checkCluster(ctx),
 		s.checkTLS(publicPair(s)), s.checkTLS(adminPair(s)), s.checkACME(),
 		errorOf(ReadAdminTokens(s.AdminTokenFile)), errorOf(s.proxies()), s.checkIssuers(), s.checkOwn(), s.checkUserIDs(),
@@ -132,7 +133,10 @@ func checkListener(flag, address string) error {
 // checkPorts refuses two listeners with one address.
 func (s *Flags) checkPorts() error {
 	var all []error
-	listeners := [][2]string{{"--listen", s.Listen}, {"--admin-listen", s.AdminListen}, {"--gossip-listen", s.GossipListen}, {"--peer-listen", s.PeerListen}}
+	listeners := [][2]string{
+		{"--listen", s.Listen}, {"--admin-listen", s.AdminListen}, {"--redirect-listen", s.RedirectListen},
+		{"--gossip-listen", s.GossipListen}, {"--peer-listen", s.PeerListen},
+	}
 	for i, one := range listeners {
 		for _, earlier := range listeners[:i] {
 			if overlap(one[1], earlier[1]) {

@@ -30,29 +30,30 @@ type Flags struct {
 	Name           string `help:"Name of the node in logs, metrics and commands. Default: the host's."`
 	AdminTokenFile string `placeholder:"FILE" help:"File of admin tokens, one per line: TOKEN, or NAME ROLE TOKEN with the role read, helpdesk or full. Callers of --admin-listen from other machines need one for backup, drain and the like. Metrics and probes need none."`
 
-	Listen        string   `default:"127.0.0.1:8080" help:"Address that clients connect to."`
-	AdminListen   string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
-	Data          string   `default:"./data" help:"Directory of the store."`
-	Dev           bool     `help:"Development mode: demo users, and tokens for everybody who asks. The default on a loopback address without --issuer and without settings for tokens or proxies."`
-	Issuer        []string `group:"Tokens" help:"URL of an OpenID Connect issuer whose tokens are accepted."`
-	Audience      string   `kong:"-"` // added to Audiences; for programs that fill in Flags themselves
-	PublicURL     string   `name:"public-url" help:"URL under which clients reach the node. Default: the listening address."`
-	Origin        []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com, or https://*.example.com for all subdomains."`
-	NotifyHost    []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may receive webhook calls even though its addresses are not public. Repeatable."`
-	MaxSockets    int      `help:"Sockets and event streams in total. Default: one for each 64 KiB of memory, and at least 15,000."`
-	PerAddress    int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; behind a proxy see --trusted-proxy."`
-	Handshakes    int      `name:"max-handshakes" help:"New sockets a second. Default: 1,000 for each CPU, and fewer while the cluster is busy."`
-	TLSCert       string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
-	TLSKey        string   `type:"existingfile" help:"Private key in PEM."`
-	AdminTLSCert  string   `name:"admin-tls-cert" type:"existingfile" help:"Certificate chain in PEM; with --admin-tls-key, --admin-listen requires TLS from other machines."`
-	AdminTLSKey   string   `name:"admin-tls-key" type:"existingfile" help:"Private key of --admin-tls-cert in PEM."`
-	DevKey        string   `name:"dev-key" placeholder:"FILE" help:"Key of the development mode's tokens; nodes of a cluster that share it accept each other's. Default: a file next to the data directory, shared by a cluster's nodes there."`
-	Log           string   `enum:"text,json" default:"text" help:"Form of the log: text or json."`
-	Fsync         bool     `default:"true" negatable:"" help:"Sync every group of commits to disk before answering. Without it, commits survive a crash of the process, not of the machine."`
-	Ack           string   `default:"2" enum:"1,2,all" help:"Nodes that must have stored a change before it is answered: 1, 2 or all that hold the user. Fewer if fewer nodes are available."`
-	MinCopies     int      `default:"1" help:"Minimum number of a user's replicas that must be available, or changes are refused (503 min_copies): 1 to 3."`
-	ResetData     bool     `name:"reset-data" help:"Move the data directory aside, whether or not its store is damaged, and start with an empty one. Give it for one start only."`
-	AcceptUserIDs string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The error that refuses such a change contains the code."`
+	Listen         string   `default:"127.0.0.1:8080" help:"Address that clients connect to."`
+	AdminListen    string   `default:"127.0.0.1:8081" help:"Address of metrics, profiles and administration; keep it private. Empty: none."`
+	Data           string   `default:"./data" help:"Directory of the store."`
+	Dev            bool     `help:"Development mode: demo users, and tokens for everybody who asks. The default on a loopback address without --issuer and without settings for tokens or proxies."`
+	Issuer         []string `group:"Tokens" help:"URL of an OpenID Connect issuer whose tokens are accepted."`
+	Audience       string   `kong:"-"` // added to Audiences; for programs that fill in Flags themselves
+	PublicURL      string   `name:"public-url" help:"URL under which clients reach the node. Default: the listening address."`
+	Origin         []string `help:"Origin of pages, other than the node's own, that may use the node, as https://app.example.com, or https://*.example.com for all subdomains."`
+	NotifyHost     []string `name:"notify-host" sep:"none" placeholder:"HOST" help:"Host that may receive webhook calls even though its addresses are not public. Repeatable."`
+	MaxSockets     int      `help:"Sockets and event streams in total. Default: one for each 64 KiB of memory, and at least 15,000."`
+	PerAddress     int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; behind a proxy see --trusted-proxy."`
+	Handshakes     int      `name:"max-handshakes" help:"New sockets a second. Default: 1,000 for each CPU, and fewer while the cluster is busy."`
+	TLSCert        string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
+	TLSKey         string   `type:"existingfile" help:"Private key in PEM."`
+	RedirectListen string   `placeholder:"HOST:PORT" help:"Address at which plain HTTP is redirected to the public URL, as :80. Default: none."`
+	AdminTLSCert   string   `name:"admin-tls-cert" type:"existingfile" help:"Certificate chain in PEM; with --admin-tls-key, --admin-listen requires TLS from other machines."`
+	AdminTLSKey    string   `name:"admin-tls-key" type:"existingfile" help:"Private key of --admin-tls-cert in PEM."`
+	DevKey         string   `name:"dev-key" placeholder:"FILE" help:"Key of the development mode's tokens; nodes of a cluster that share it accept each other's. Default: a file next to the data directory, shared by a cluster's nodes there."`
+	Log            string   `enum:"text,json" default:"text" help:"Form of the log: text or json."`
+	Fsync          bool     `default:"true" negatable:"" help:"Sync every group of commits to disk before answering. Without it, commits survive a crash of the process, not of the machine."`
+	Ack            string   `default:"2" enum:"1,2,all" help:"Nodes that must have stored a change before it is answered: 1, 2 or all that hold the user. Fewer if fewer nodes are available."`
+	MinCopies      int      `default:"1" help:"Minimum number of a user's replicas that must be available, or changes are refused (503 min_copies): 1 to 3."`
+	ResetData      bool     `name:"reset-data" help:"Move the data directory aside, whether or not its store is damaged, and start with an empty one. Give it for one start only."`
+	AcceptUserIDs  string   `name:"accept-user-ids" placeholder:"CODE" help:"Accept settings that give the stored users new ids. The error that refuses such a change contains the code."`
 
 	FeedRetention time.Duration `default:"72h" help:"How long the change feed keeps a change: from 10m to 672h, which is 28 days. Give all nodes the same time."`
 	PingAfter     time.Duration `default:"5s" help:"Silence after which an active client pings its node, from 1s to 15s, and 5s less than the grace period at most. It leaves a hung node 3 s later. A longer time costs the node less."`

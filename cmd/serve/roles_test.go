@@ -75,9 +75,10 @@ func TestEveryAdminRouteKeepsToItsRole(t *testing.T) {
 	read := []string{"GET cluster", "GET tenants/", "GET whoami", "GET health", "GET backups", "GET members/{member}/metrics"}
 	desk := append([]string{
 		"GET top", "GET explain", "GET delivery", "GET devices", "GET connections", "GET revocations", "GET directory", "GET company", "GET tenants",
-		"GET directory/people", "GET directory/search", "GET connectors", "GET policy", "POST token", "DELETE connections", "PUT revocations",
+		"GET directory/people", "GET directory/search", "GET directory/list", "GET connectors", "GET policy", "POST token", "DELETE connections", "PUT revocations",
 	}, read...)
 	full := []string{
+		"GET leave", "PUT leave", "DELETE leave",
 		"PATCH company", "POST directory/preview", "GET directory/groups",
 		"POST erase", "POST purge", "POST drain", "POST forget", "GET config", "POST reload", "GET diagnose", "DELETE revocations", "PATCH policy",
 		"GET keys", "POST keys", "DELETE keys", "GET backup", "GET check", "GET digests", "POST directory/sync", "PUT directory",

@@ -200,6 +200,11 @@ func (s *Flags) listen() (c node.ServerConfig, err error) {
 			return c, errors.Join(s.errListen("--admin-listen", err), c.Public.Close())
 		}
 	}
+	if s.RedirectListen != "" {
+		if c.Redirect, err = node.Listen(s.RedirectListen); err != nil {
+			return c, errors.Join(s.errListen("--redirect-listen", err), closeAll(&c))
+		}
+	}
 	return c, nil
 }
 
@@ -212,8 +217,10 @@ func (s *Flags) errListen(flag string, err error) error {
 
 func closeAll(c *node.ServerConfig) error {
 	err := c.Public.Close()
-	if c.Admin != nil {
-		err = errors.Join(err, c.Admin.Close())
+	for _, l := range []net.Listener{c.Admin, c.Redirect} {
+		if l != nil {
+			err = errors.Join(err, l.Close())
+		}
 	}
 	return err
 }

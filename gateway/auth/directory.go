@@ -1,8 +1,8 @@
 package auth
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"rollcall/internal/base/parse"
@@ -73,8 +73,16 @@ func (v *Verifier) deactivated(id *Identity) error {
 	return refuse(ReasonRevoked, fmt.Errorf("%w: %s is deactivated in the directory", ErrRevoked, id.User.MRI))
 }
 
-// mailClaims are the user claims whose value is a mail address.
-var mailClaims = []string{"email", "mail", "emailaddress", "upn", "unique_name"}
+// Naming returns how the tokens of a tenant name its users, for the sources of its directory.
+func (v *Verifier) Naming(t presence.TenantID) directory.Naming {
+	n := directory.Naming{Names: v.HasNames(t), Claim: v.UserClaim(t)}
+	for _, i := range v.trusted.Load().issuers {
+		if i.hasNames(t) && cmp.Or(i.UserClaim, "sub") != n.Claim || !i.mapped() && n.Names {
+			return directory.Naming{Names: n.Names}
+		}
+	}
+	return n
+}
 
 // naming returns how the tokens of a tenant identify its users.
 func (v *Verifier) naming(t presence.TenantID) addresses.Naming {
@@ -83,8 +91,7 @@ func (v *Verifier) naming(t presence.TenantID) addresses.Naming {
 		if !i.hasNames(t) {
 			continue
 		}
-		claim := i.UserClaim[strings.LastIndexAny(i.UserClaim, "/.")+1:] // strip any namespace or path from the claim's name
-		if slices.Contains(mailClaims, strings.ToLower(claim)) {
+		if (directory.Naming{Names: true, Claim: i.UserClaim}).ByAddress() {
 			return addresses.ByMail
 		}
 		naming = addresses.ByName

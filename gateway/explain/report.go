@@ -134,7 +134,7 @@ func Build(q Question, e *clusterhistory.Evidence) (*Report, error) {
 	}
 	x := b.moment.explain()
 	if !b.At.IsZero() && x.State.BackAt != 0 { // the history lacks the later calendar entries
-		x.State.BackAt = b.moment.state.BackAt
+		x.State.BackAt, x.State.BackOn = b.moment.state.BackAt, b.moment.state.BackOn
 	}
 	r.At, r.Rule, r.Sources, r.Next = cmp.Or(b.At, b.present.at).UTC(), x.Rule.String(), b.sources(&x), b.next(x.State)
 	r.Presence = messages.Item(r.User, b.moment.version, x.State)

@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"rollcall/internal/base/parse"
+	"rollcall/internal/base/pasted"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -91,25 +91,6 @@ func (r *reading) keyedCalendar() (presence.Mutation, error) {
 	return m, err
 }
 
-// leave sets one period of leave. Its note is shown as the automatic reply.
-func (r *reading) leave() (presence.Mutation, error) {
-	id := strings.ToLower(r.Key)
-	m := presence.Mutation{Key: presence.LeaveKey(id)}
-	if presence.CheckPlanID(id) != nil {
-		return m, messages.ErrBadID.With(fmt.Sprintf("leave needs a key of 1 to %d letters, digits and hyphens", presence.MaxPlanID))
-	}
-	if r.Clear {
-		return m, nil
-	}
-	if err := presence.CheckNote(r.Note); err != nil {
-		return m, fmt.Errorf("note: %w", err)
-	}
-	start, end, err := (&Plan{Start: r.Start, End: r.End}).period(r.now)
-	entry := presence.Entry{Kind: presence.OutOfOffice, Start: start, End: end, Message: r.Note}
-	m.Value, m.Expires = presence.KeyedCalendar{Calendar: presence.Calendar{Entries: []presence.Entry{entry}}, Application: r.by}, end
-	return m, err
-}
-
 // entries keeps the valid entries and records the problems of the others in r.Refused. The stored calendar is replaced
 // even if no entry is valid, because its meetings may have been cancelled.
 func (r *reading) entries() (presence.Calendar, error) {
@@ -158,7 +139,7 @@ func (e *Entry) read(now time.Time) (out presence.Entry, used bool, problem stri
 	case start > end:
 		return out, false, ": ends before it begins"
 	}
-	out = presence.Entry{Kind: kind, Start: start, End: end, OpenEnd: e.OpenEnd, Message: string(e.Message)}
+	out = presence.Entry{Kind: kind, Start: start, End: end, OpenEnd: e.OpenEnd, Message: pasted.Text(string(e.Message))}
 	if err := presence.CheckReply(out.Message); err != nil {
 		out.Message, problem = "", ".message: left out, "+Refusal(err).Text
 	}

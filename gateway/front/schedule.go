@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/internal/base/parse"
+	"rollcall/internal/base/pasted"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -41,11 +42,11 @@ func (p *Plan) Mutation(id string, now time.Time) (m presence.Mutation, err erro
 	if p.ID != "" && !strings.EqualFold(p.ID, id) {
 		return m, messages.ErrBadID.With("id: differs from the id in the path")
 	}
-	plan := presence.Plan{Note: p.Note}
+	plan := presence.Plan{Note: pasted.Text(p.Note)}
 	if plan.Start, m.Expires, err = p.period(now); err != nil {
 		return m, err
 	}
-	if err := presence.CheckNote(p.Note); err != nil {
+	if err := presence.CheckNote(plan.Note); err != nil {
 		return m, messages.ErrorOf(fmt.Errorf("note: %w", err))
 	}
 	switch {

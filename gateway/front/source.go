@@ -10,6 +10,7 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/internal/base/parse"
+	"rollcall/internal/base/pasted"
 	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -39,6 +40,8 @@ type Source struct {
 	EndsWithDay   bool   `json:"endsWithDay"`
 	Start         string `json:"start"`
 	End           string `json:"end"`
+	FirstDay      string `json:"firstDay"`
+	LastDay       string `json:"lastDay"`
 
 	// Refused lists the parts that Publication left out, each with the reason. The rest of the source is published.
 	Refused []string `json:"-"`
@@ -80,13 +83,13 @@ type source struct {
 
 var sources = map[string]source{
 	"client":    {0, (*reading).client, "availability activity endpoint device idleMs"},
-	"app":       {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).app, "key availability activity duration"},
+	"app":       {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).app, "key availability activity duration idleMs"},
 	"preferred": {auth.PresenceReadWriteAll, (*reading).preferred, "availability activity duration showEnd withoutDevice"},
 	"note":      {auth.PresenceReadWriteAll, (*reading).note, "note pinned duration"},
 	"calendar":  {auth.SourcesWriteAll, (*reading).calendar, "key entries"},
 	"call":      {auth.SourcesWriteAll, (*reading).call, "key parties presenting duration"},
 	"location":  {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).location, "key locationType placeId duration endsWithDay"},
-	"leave":     {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).leave, "key start end note"},
+	"leave":     {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).leave, "key start end firstDay lastDay note"},
 
 	// Earlier releases refuse this name, whereas they ignore the key of a "calendar".
 	"keyedCalendar": {auth.SourcesWriteAll, (*reading).keyedCalendar, "key entries"},
@@ -126,7 +129,11 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 		return user, actors.Publish{}, messages.ErrorOf(err)
 	}
 	now := f.Now()
-	m, err := (&reading{Source: s, origin: o, by: presence.Application(id.App), now: now}).mutation(kind)
+	r := &reading{Source: s, origin: o, by: presence.Application(id.App), now: now}
+	if s.Source == "leave" {
+		r.zone = f.zoneOf(user)
+	}
+	m, err := r.mutation(kind)
 	if err != nil {
 		return user, actors.Publish{}, messages.ErrorOf(err)
 	}
@@ -149,11 +156,16 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 // dayEnd returns the end of the day for a user without working hours: midnight in the time zone that the directory has
 // for the user, or else the same time tomorrow.
 func (f *Front) dayEnd(u presence.UserID, now time.Time) time.Time {
-	person, _ := f.Directory.Of(u.Tenant).Person(u)
-	if zone := messages.Zone(person.Shown().TimeZone); zone != nil {
+	if zone := f.zoneOf(u); zone != nil {
 		return presence.NextMidnight(now.In(zone))
 	}
 	return now.Add(day)
+}
+
+// zoneOf returns the time zone that the directory has for a user, or nil.
+func (f *Front) zoneOf(u presence.UserID) *time.Location {
+	person, _ := f.Directory.Of(u.Tenant).Person(u)
+	return messages.Zone(person.Shown().TimeZone)
 }
 
 // publisher returns the user whose presence a publish changes. A user may publish only for themselves, and an
@@ -205,6 +217,7 @@ type reading struct {
 	origin Origin
 	by     uint32 // the application that publishes, see presence.Application
 	now    time.Time
+	zone   *time.Location // the user's, for leave; may be nil
 }
 
 func (r *reading) mutation(kind source) (presence.Mutation, error) {
@@ -299,7 +312,7 @@ func (r *reading) app() (presence.Mutation, error) {
 	if r.Clear {
 		return m, nil
 	}
-	a, act, err := r.pair(presence.CheckAppSession)
+	a, act, err := r.pair(presence.CheckAppSource)
 	if err != nil {
 		return m, err
 	}
@@ -307,7 +320,8 @@ func (r *reading) app() (presence.Mutation, error) {
 	if err == nil {
 		d, err = presence.AppDuration(d)
 	}
-	m.Value = presence.Session{Availability: a, Activity: act, Device: presence.App, App: true, Application: r.by}
+	m.Value = presence.Session{Availability: a, Activity: act, Device: presence.App, App: true, Application: r.by, LastActive: r.used()}
+	m.Repeat = a != presence.Available && a != presence.Busy && a != presence.DoNotDisturb // renewing an absence is no activity
 	m.Expires = r.now.Add(d).UnixMilli()
 	return m, err
 }
@@ -339,6 +353,7 @@ func (r *reading) note() (presence.Mutation, error) {
 	if r.Clear {
 		return m, nil
 	}
+	r.Note = pasted.Text(r.Note)
 	if r.Clear = r.Note == ""; r.Clear {
 		return m, cmp.Or(r.Lost("note"), r.checkOmittedNote())
 	}
@@ -400,7 +415,7 @@ func (r *reading) location() (presence.Mutation, error) {
 		return m, r.Lost("placeId")
 	}
 	until, err := r.until(0, maxLasting)
-	m.Value = presence.Location{Type: kind, PlaceID: r.PlaceID}
+	m.Value = presence.Location{Type: kind, PlaceID: pasted.Text(r.PlaceID)}
 	m.Expires, m.EndsWithDay = until, r.EndsWithDay
 	return m, err
 }

@@ -158,7 +158,7 @@ func TestInvalidSourcesAreRefused(t *testing.T) {
 		`{"source":"note","note":"x","duration":"P367D"}`:                                            "bad_duration",
 		`{"source":"note","note":"x","duration":"PT0S"}`:                                             "bad_duration",
 		`{"source":"note","note":"` + strings.Repeat("x", 281) + `"}`:                                "bad_note",
-		`{"source":"note","note":"a\u202eb"}`:                                                        "bad_note",
+		`{"source":"note","note":"a\u0007b"}`:                                                        "bad_note",
 		`{"source":"call","parties":2}`:                                                              "bad_id",
 		`{"source":"call","key":"c","parties":-1}`:                                                   "bad_request",
 		`{"source":"call","key":"c","parties":2,"duration":"PT4H1S"}`:                                "bad_duration",

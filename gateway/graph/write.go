@@ -11,6 +11,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/gateway/usage"
 	"rollcall/internal/base/parse"
+	"rollcall/internal/base/pasted"
 	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -186,7 +187,7 @@ func (a *API) setStatusMessage(c *call) (answer, error) {
 	if m == nil {
 		return answer{}, bad("statusMessage", "needs a message; null or an empty content clears it")
 	}
-	if m.Content == "" { // empty content clears the message, so make sure that the text is not in a misnamed field
+	if m.Content = pasted.Text(m.Content); m.Content == "" { // empty content clears the message, so make sure that the text is not in a misnamed field
 		if err := in.Lost("statusMessage.message.content"); err != nil {
 			return answer{}, err
 		}

@@ -71,7 +71,7 @@ func (f *frame) Fields() []string {
 	case typeUnwatch:
 		own = "users"
 	case typeWatchGroup:
-		own = "watch group offset size availabilities locations orOnLeave"
+		own = "watch group offset size availabilities locations orOnLeave onLeave"
 	case typeUnwatchGroup:
 		own = "watch"
 	case typeEnterRoom:

@@ -20,7 +20,7 @@ import (
 func (a *API) groupRequests(id *auth.Identity, q url.Values) (all []actors.GroupRequest, err error) {
 	groups := parse.List(q["group"]...)
 	if len(groups) == 0 {
-		for _, name := range []string{"group", "offset", "size", "availabilities", "locations", "orOnLeave"} {
+		for _, name := range []string{"group", "offset", "size", "availabilities", "locations", "orOnLeave", "onLeave"} {
 			if q.Has(name) {
 				return nil, messages.ErrBadRequest.With(name + `: needs a group: name one by its id, or everybody by "*"`)
 			}
@@ -40,6 +40,12 @@ func (a *API) groupRequests(id *auth.Identity, q url.Values) (all []actors.Group
 	}
 	if f.OrOnLeave, err = parse.Bool(cmp.Or(q.Get("orOnLeave"), "false")); err != nil {
 		return nil, messages.ErrBadRequest.With("orOnLeave: " + err.Error())
+	}
+	if text := q.Get("onLeave"); text != "" {
+		only, err := parse.Bool(text)
+		if f.OnLeave = &only; err != nil {
+			return nil, messages.ErrBadRequest.With("onLeave: " + err.Error())
+		}
 	}
 	all = make([]actors.GroupRequest, len(groups))
 	for i, group := range groups {

@@ -3,6 +3,7 @@ package native
 import (
 	"fmt"
 	"hash/maphash"
+	"maps"
 	"strconv"
 	"sync/atomic"
 
@@ -17,7 +18,7 @@ import (
 
 // countsCache holds recently encoded counts, since nearly all viewers of a group get the same. It is safe for concurrent use.
 type countsCache struct {
-	encode  func(counts, locations map[string]uint32) []byte
+	encode  func(counts, locations, onLeave map[string]uint32) []byte
 	entries [1024]atomic.Pointer[encodedCounts] // by hash; a collision replaces the entry
 }
 
@@ -28,11 +29,15 @@ type encodedCounts struct {
 
 var (
 	countsSeed = maphash.MakeSeed()
-	jsonCounts = countsCache{encode: func(counts, locations map[string]uint32) []byte {
-		return fmt.Appendf(nil, `,"counts":%s,"locations":%s`, plain(counts), plain(locations))
+	jsonCounts = countsCache{encode: func(counts, locations, onLeave map[string]uint32) []byte {
+		b := fmt.Appendf(nil, `,"counts":%s,"locations":%s`, plain(counts), plain(locations))
+		if len(onLeave) > 0 {
+			b = fmt.Appendf(b, `,"onLeave":%s`, plain(onLeave))
+		}
+		return b
 	}}
-	protoCounts = countsCache{encode: func(counts, locations map[string]uint32) []byte {
-		view := &messages.GroupView{Counts: counts, Locations: locations}
+	protoCounts = countsCache{encode: func(counts, locations, onLeave map[string]uint32) []byte {
+		view := &messages.GroupView{Counts: counts, Locations: locations, OnLeave: onLeave}
 		return encoded(view)
 	}}
 )
@@ -42,7 +47,9 @@ func (c *countsCache) of(t *groupcount.Totals) []byte {
 	slot := &c.entries[maphash.Comparable(countsSeed, *t)%uint64(len(c.entries))]
 	e := slot.Load()
 	if e == nil || e.totals != *t {
-		e = &encodedCounts{*t, c.encode(byName[presence.Availability](t.Availability[:]), byName[presence.LocationType](t.Location[:]))}
+		onLeave := byName[presence.Availability](t.OnLeave[:])
+		maps.DeleteFunc(onLeave, func(_ string, n uint32) bool { return n == 0 })
+		e = &encodedCounts{*t, c.encode(byName[presence.Availability](t.Availability[:]), byName[presence.LocationType](t.Location[:]), onLeave)}
 		slot.Store(e)
 	}
 	return e.bytes

@@ -23,10 +23,15 @@ type groupFields struct {
 	Availabilities []string `json:"availabilities"`
 	Locations      []string `json:"locations"`
 	OrOnLeave      bool     `json:"orOnLeave"`
+	OnLeave        *bool    `json:"onLeave"`
 }
 
 func groupFieldsOf(m *messages.WatchGroup) groupFields {
-	return groupFields{m.GetWatch(), m.GetGroup(), int(m.GetOffset()), new(int(m.GetSize())), m.GetAvailabilities(), m.GetLocations(), m.GetOrOnLeave()}
+	f := groupFields{m.GetWatch(), m.GetGroup(), int(m.GetOffset()), new(int(m.GetSize())), m.GetAvailabilities(), m.GetLocations(), m.GetOrOnLeave(), nil}
+	if m != nil {
+		f.OnLeave = m.OnLeave
+	}
+	return f
 }
 
 func (g *groupFields) sizeOr(missing int) int {
@@ -37,7 +42,7 @@ func (g *groupFields) sizeOr(missing int) int {
 }
 
 func (g *groupFields) request() (r actors.GroupRequest, err error) {
-	r = actors.GroupRequest{Name: g.Watch, Group: g.Group, Window: groupcount.Window{Offset: g.Offset, Size: g.sizeOr(0), OrOnLeave: g.OrOnLeave}}
+	r = actors.GroupRequest{Name: g.Watch, Group: g.Group, Window: groupcount.Window{Offset: g.Offset, Size: g.sizeOr(0), OrOnLeave: g.OrOnLeave, OnLeave: g.OnLeave}}
 	if r.Window.Availability, err = parseFilter("availabilities", g.Availabilities, groupcount.Availabilities, presence.ParseAvailability); err != nil {
 		return r, err
 	}

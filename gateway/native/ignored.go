@@ -16,7 +16,7 @@ import (
 // unread.Parts. Routes that are not listed read neither.
 var routeReads = map[string][]string{
 	"GET /v1/stream":      {"client"},
-	"GET /v1/events":      {"client", "ticket", "endpoint", "device", "watch...", "group...", "offset", "size", "availabilities...", "locations...", "orOnLeave"},
+	"GET /v1/events":      {"client", "ticket", "endpoint", "device", "watch...", "group...", "offset", "size", "availabilities...", "locations...", "orOnLeave", "onLeave"},
 	"POST /v1/publish":    {warnings.Body},
 	"POST /v1/watch":      {warnings.Body},
 	"POST /trouter/":      {warnings.Body},

@@ -72,7 +72,7 @@ func source(m *messages.SourcePublish) front.Source {
 		Parties: int(m.GetCall().GetParties()), Presenting: m.GetCall().GetPresenting(),
 		LocationType: m.GetLocationType(), PlaceID: m.GetPlaceId(), User: m.GetUser(), IdleMS: m.IdleMs,
 		WithoutDevice: m.GetWithoutDevice(), EndsWithDay: m.GetEndsWithDay(),
-		Start: messages.TimeJSON(m.GetStart()), End: messages.TimeJSON(m.GetEnd()),
+		Start: messages.TimeJSON(m.GetStart()), End: messages.TimeJSON(m.GetEnd()), FirstDay: m.GetFirstDay(), LastDay: m.GetLastDay(),
 	}
 	switch ms := m.GetDurationMs(); {
 	case ms > 0:

@@ -1,11 +1,9 @@
 package native
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 
 	"rollcall/actors"
 	"rollcall/cluster"
@@ -133,32 +131,14 @@ func (a *meRoutes) putWorkingHours(ctx context.Context, w http.ResponseWriter, r
 	return front.WorkingHoursOf(m.Value), a.change(ctx, u, m)
 }
 
-// leave is one period of leave, with the fields of the source that has published it.
-type leave struct {
-	Key   string `json:"key"`
-	Start string `json:"start"`
-	End   string `json:"end"`
-	Note  string `json:"note,omitempty"`
-}
-
 func (a *meRoutes) getLeave(ctx context.Context, _ http.ResponseWriter, _ *http.Request, u presence.UserID) (any, error) {
 	record, err := a.front.Actors.Settings(ctx, u)
 	if err != nil {
 		return nil, err
 	}
-	list := []leave{}
-	for _, e := range record.Settings() {
-		if key, ok := e.Key.LeaveID(); ok && e.Live(a.front.Now()) {
-			calendar, _ := presence.CalendarOf(e.Value)
-			for _, entry := range calendar.Entries {
-				list = append(list, leave{key, messages.TimeJSON(entry.Start), messages.TimeJSON(entry.End), entry.Message})
-			}
-		}
-	}
-	slices.SortStableFunc(list, func(a, b leave) int { return cmp.Compare(a.Start, b.Start) })
 	return struct {
-		Leave []leave `json:"leave"`
-	}{list}, nil
+		Leave []front.Leave `json:"leave"`
+	}{front.LeaveOf(record, a.front.Now())}, nil
 }
 
 func (a *meRoutes) getPlans(ctx context.Context, _ http.ResponseWriter, _ *http.Request, u presence.UserID) (any, error) {

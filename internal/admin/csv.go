@@ -47,7 +47,7 @@ type ImportReport struct {
 	Deactivated int `json:"deactivated"` // number of updated people who became inactive
 	Removed     int `json:"removed"`
 	Managed     int `json:"managed"` // number of people left unchanged because SCIM or LDAP provides them
-	Skipped     int `json:"skipped"` // rows that name no user
+	Skipped     int `json:"skipped"` // rows that name no user, or that the operator has left out
 
 	Renamed int `json:"renamed,omitempty"` // number of updated people whose former user id can no longer sign in
 
@@ -85,7 +85,9 @@ func (a *directoryRoutes) readImportRequest(q *query) (importRequest, error) {
 	}
 	if !a.demo { // development mode has no provider whose ids a file could have
 		r.options.Names, r.options.UserClaim = a.front.Verifier.HasNames(r.tenant), a.front.Verifier.UserClaim(r.tenant)
+		r.options.OtherClaims = a.front.Verifier.Naming(r.tenant).Claim == ""
 	}
+	q.known["skip"], r.options.Skip = true, q.values["skip"]
 	q.known["column"], q.known["onlyGroup"], r.options.OnlyGroups = true, true, q.values["onlyGroup"]
 	for _, pair := range q.values["column"] {
 		field, header, ok := strings.Cut(pair, "=")

@@ -14,6 +14,7 @@ import (
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/directory/source/claimsync"
+	"rollcall/internal/directory/source/intake"
 	"rollcall/internal/directory/source/ldapsync"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
@@ -55,10 +56,14 @@ type PersonReport struct {
 	Office     string   `json:"office,omitempty"`
 	TimeZone   string   `json:"timeZone,omitempty"`
 	Active     bool     `json:"active"`
+	Expires    string   `json:"expires,omitempty"` // the leaving date
 	HasPhoto   bool     `json:"hasPhoto"`
 	Source     string   `json:"source"`
 	ExternalID string   `json:"externalId,omitempty"`
 	Groups     []string `json:"groups"` // the names of the person's groups
+
+	Revoked bool     `json:"revoked,omitempty"` // an operator has revoked all the person's tokens
+	Own     []string `json:"own,omitempty"`     // the fields whose value the person has set
 }
 
 // directoryRoutes serves the routes under /admin/v1/directory.
@@ -79,6 +84,7 @@ func routeDirectory(mux *http.ServeMux, a *API) {
 	mux.HandleFunc("PUT /admin/v1/directory", withQuery(a, d.switchDirectory))
 	mux.HandleFunc("GET /admin/v1/directory/groups", withQuery(a, d.listGroups))
 	mux.HandleFunc("GET /admin/v1/directory/search", withQuery(a, d.search))
+	mux.HandleFunc("GET /admin/v1/directory/list", withQuery(a, d.listPeople))
 	mux.HandleFunc("GET /admin/v1/directory/people", withQuery(a, d.showPerson))
 	mux.HandleFunc("DELETE /admin/v1/directory/people", withQuery(a, d.removePerson))
 	mux.HandleFunc("DELETE /admin/v1/directory/photo", withQuery(a, d.removePhoto))
@@ -175,13 +181,15 @@ func (a *directoryRoutes) findPerson(q *query) (*PersonReport, presence.UserID, 
 		return nil, u, messages.ErrBadID.With(fmt.Sprintf("%.255q is not the id, mail address or user name of one person in the directory", text))
 	}
 	q.ids["user"] = p.User
-	return personReport(&p, s.GroupsOf(p.User)), p.User, nil
+	return a.reportWithAccess(s, &p), p.User, nil
 }
 
 func personReport(p *directory.Person, groups []directory.Group) *PersonReport {
+	expires := intake.FormatLeavingDate(p.Expires, p.TimeZone)
 	p = new(p.Shown())
 	report := &PersonReport{
-		User: p.User.String(), Name: p.Name(), GivenName: p.GivenName, FamilyName: p.FamilyName, Mail: p.Mail, Addresses: p.Addresses,
+		Expires: expires,
+		User:    p.User.String(), Name: p.Name(), GivenName: p.GivenName, FamilyName: p.FamilyName, Mail: p.Mail, Addresses: p.Addresses,
 		UserName: p.UserName, Title: p.Title, Department: p.Department, Phone: p.Phone, Office: p.Office, TimeZone: p.TimeZone,
 		Active: !p.Inactive, HasPhoto: p.Photo != "", Source: p.Source.String(), ExternalID: p.ExternalID, Groups: []string{},
 	}

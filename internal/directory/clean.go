@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"rollcall/internal/base/parse"
+	"rollcall/internal/base/pasted"
 )
 
 const (
@@ -95,25 +96,11 @@ func (c *cleaner) printable(field, s string) {
 }
 
 func (c *cleaner) text(field string, s *string, limit int) {
-	if utf8.ValidString(*s) {
-		*s = strings.TrimSpace(strings.Map(singleLine, *s))
-	}
+	*s = pasted.Line(*s)
 	c.printable(field, *s)
 	if n := utf8.RuneCountInString(*s); n > limit {
 		c.require(false, field, "has %d characters, the limit is %d", n, limit)
 	}
-}
-
-// singleLine turns tabs and line breaks into spaces. It drops byte order marks and the characters that override the
-// direction of text, which come with pasted text and would reorder whatever is printed next to a name.
-func singleLine(r rune) rune {
-	switch {
-	case r == '\t', r == '\n', r == '\r', r == '\u2028', r == '\u2029':
-		return ' '
-	case r == '\ufeff', r >= '\u202a' && r <= '\u202e', r >= '\u2066' && r <= '\u2069':
-		return -1
-	}
-	return r
 }
 
 func (c *cleaner) mail(field string, s *string) {

@@ -37,6 +37,7 @@ const (
 // entry is an immutable Person, packed into one string to save memory.
 type entry struct {
 	head     uint64 // the first bytes of sortName, which decide most comparisons
+	expires  int64
 	data     string
 	bounds   [partCount + 1]uint16
 	nameSize uint16
@@ -103,7 +104,7 @@ func decodeEntry(u presence.UserID, value []byte) *entry {
 		storedFolded(u, &m), strings.Join(m.Former, " "),
 	}, nameSize)
 	if e != nil {
-		e.source, e.inactive = Source(m.Source), m.Inactive
+		e.source, e.inactive, e.expires = Source(m.Source), m.Inactive, m.Expires
 	}
 	return e
 }
@@ -123,7 +124,7 @@ func EncodePerson(p *Person) []byte {
 		Source: uint32(p.Source), SourceId: p.SourceID, ExternalId: p.ExternalID, Extra: []byte(p.Extra), Inactive: p.Inactive,
 		DisplayName: p.DisplayName, GivenName: p.GivenName, FamilyName: p.FamilyName, Mail: p.Mail, Addresses: p.Addresses,
 		UserName: p.UserName, Title: p.Title, Department: p.Department, Phone: p.Phone, TimeZone: p.TimeZone, Office: p.Office,
-		Folded: p.Folded, Former: p.Former,
+		Folded: p.Folded, Former: p.Former, Expires: p.Expires,
 	}).MarshalVT()
 	return value
 }
@@ -134,7 +135,7 @@ func (e *entry) fill(p *Person) {
 	p.Mail, p.UserName, p.Title, p.Department = e.part(partMail), e.part(partUserName), e.part(partTitle), e.part(partDepartment)
 	p.Phone, p.TimeZone, p.Office, p.Inactive = e.sourcePhone(), e.part(partTimeZone), e.part(partOffice), e.inactive
 	p.Source, p.SourceID, p.ExternalID, p.Extra = e.source, e.part(partSourceID), e.part(partExternalID), e.part(partExtra)
-	p.Folded, p.Addresses = e.part(partFolded), p.Addresses[:0]
+	p.Folded, p.Addresses, p.Expires = e.part(partFolded), p.Addresses[:0], e.expires
 	if p.Own = (Profile{}); e.own != nil {
 		p.Own = *e.own
 	}

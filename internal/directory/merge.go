@@ -22,7 +22,7 @@ func (s *Snapshot) Builder() *Builder {
 	b := &Builder{next: *s, teams: map[guid]*team{}}
 	n := &b.next
 	n.users, n.strays, n.names, n.keys = fork(s.users), fork(s.strays), fork(s.names), fork(s.keys)
-	n.teams, n.groupNames, n.groupKeys = fork(s.teams), fork(s.groupNames), fork(s.groupKeys)
+	n.teams, n.groupNames, n.groupKeys, n.expiring = fork(s.teams), fork(s.groupNames), fork(s.groupKeys), fork(s.expiring)
 	return b
 }
 
@@ -164,6 +164,12 @@ func (b *Builder) replaceEntry(was, is *entry) {
 	if is != nil {
 		s.names.Set(named{is, signatureOf(is.part(partWords)), is.pairs(), is.source, is.inactive})
 		count(is, 1)
+	}
+	if was.active() && was.expires != 0 {
+		s.expiring.Delete(was)
+	}
+	if is.active() && is.expires != 0 {
+		s.expiring.Set(is)
 	}
 	reindex(s.keys, was, is)
 }

@@ -61,6 +61,7 @@ type Person struct {
 	TimeZone    string // an IANA name or an offset
 	Office      string
 	Inactive    bool
+	Expires     int64 // the leaving date, from which the person is deactivated, in Unix seconds; 0 if there is none
 
 	// ActiveUnknown marks an entry in a Change whose source does not say whether the person is active. It never ends a
 	// deactivation that another node has made.

@@ -9,11 +9,15 @@ import (
 	"maps"
 	"slices"
 
+	"rollcall/internal/base/portrait"
 	"rollcall/presence"
 )
 
 func (p *planner) deletePeople(c *Change) error {
-	seen := map[string]bool{}
+	seen, own := map[string]bool{}, map[string]bool{}
+	for _, id := range slices.Concat(c.Leavers, c.DeletePeople) {
+		own[id.MRI] = true
+	}
 	for i, id := range slices.Concat(c.Leavers, c.DeletePeople) {
 		if u := p.Result.user(id); u.shown() != nil && !seen[u.mri] {
 			seen[u.mri] = true
@@ -21,6 +25,10 @@ func (p *planner) deletePeople(c *Change) error {
 			if i < len(c.Leavers) {
 				p.lockOut(u.shown())
 				p.cutOffLeaver(u.listed)
+				if leaver := u.shown().person(id.Tenant, 0); u.listed.active() {
+					leaver.Inactive = true
+					p.followState(&leaver, own)
+				}
 			}
 			p.Summary.Deleted++
 		}
@@ -90,6 +98,12 @@ func (p *planner) putPeople(c *Change) error {
 			return err.at("people", written[n])
 		}
 	}
+	for _, i := range written {
+		if person := &c.People[i]; person.Source.Listed() && person.Inactive != before.WasInactive(person) {
+			p.followState(person, rows)
+		}
+	}
+	p.endStep()
 	p.releaseFormerIDs(c.People, written)
 	return nil
 }
@@ -117,10 +131,8 @@ func (p *planner) releaseFormerIDs(people []Person, written []int) {
 	for _, e := range slices.SortedFunc(maps.Keys(released), func(a, b *entry) int { return cmp.Compare(a.mri(), b.mri()) }) {
 		person := e.person(s.tenant, 0)
 		person.Former = slices.DeleteFunc(person.Former, func(mri string) bool { return slices.Contains(released[e], mri) })
-		r := Record{mri: e.mri(), kind: kindClaimed, Value: EncodePerson(&person), ActiveUnknown: true}
-		if e.source.Listed() {
-			r.kind = kindListed
-		}
+		r := entryRecord(&person)
+		r.ActiveUnknown = true
 		p.write(r)
 	}
 }
@@ -134,10 +146,8 @@ func (p *planner) putPerson(person *Person, renamed presence.UserID, rows map[st
 	if old := u.shown(); old != nil {
 		person.Former, person.Folded = old.list(partFormer), cmp.Or(person.Folded, old.part(partFolded))
 	}
-	r := Record{mri: person.User.MRI, kind: kindClaimed, Value: EncodePerson(person), ActiveUnknown: person.ActiveUnknown || !person.Source.Listed()}
-	if person.Source.Listed() {
-		r.kind = kindListed
-	}
+	r := entryRecord(person)
+	r.ActiveUnknown = person.ActiveUnknown || !person.Source.Listed()
 	if old := u.shown(); old != nil {
 		stored := old.person(s.tenant, 0)
 		if hidden := u.listed != nil && r.kind == kindClaimed; hidden || bytes.Equal(EncodePerson(&stored), r.Value) {
@@ -147,7 +157,8 @@ func (p *planner) putPerson(person *Person, renamed presence.UserID, rows map[st
 			return false, nil
 		}
 	}
-	former := cmp.Or(s.elsewhere(person), s.user(renamed).listed)
+	from := s.user(renamed)
+	former := cmp.Or(s.elsewhere(person), from.shown())
 	// Concurrent moves can leave an entry with two users, which must not block its changes.
 	stays := u.listed != nil && u.listed.source == person.Source && u.listed.part(partSourceID) == person.SourceID
 	if former != nil && !stays {
@@ -229,7 +240,7 @@ func PhotoTag(data []byte) string {
 	if len(data) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%016x", photoHash(data))
+	return fmt.Sprintf("%016x", photoHash(portrait.Strip(data)))
 }
 
 func (p *planner) setPhotos(c *Change) error {
@@ -248,6 +259,7 @@ func (p *planner) setPhotos(c *Change) error {
 			if _, err := photoType(photo.Data); err != nil {
 				return err.at("photos", i)
 			}
+			photo.Data = portrait.Strip(photo.Data)
 			hash = photoHash(photo.Data)
 			r.Value = binary.BigEndian.AppendUint64(nil, hash)
 		}

@@ -74,7 +74,7 @@ func (e *entry) withProfile(own *Profile) *entry {
 	if next == nil {
 		return e
 	}
-	next.source, next.inactive, next.own, next.ownPhone = e.source, e.inactive, own, ownPhone
+	next.source, next.inactive, next.expires, next.own, next.ownPhone = e.source, e.inactive, e.expires, own, ownPhone
 	return next
 }
 

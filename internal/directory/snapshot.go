@@ -19,6 +19,7 @@ type Snapshot struct {
 	strays     tree[user] // the users who have memberships but no entry, and so are in no team
 	names      tree[named]
 	keys       tree[keyed[*entry]]
+	expiring   tree[*entry] // the active people who have a leaving date
 	teams      tree[team]
 	groupNames tree[*groupEntry]
 	groupKeys  tree[keyed[*groupEntry]]
@@ -74,6 +75,7 @@ var empty = Snapshot{
 	strays:     newTree(userBefore),
 	names:      newTree(func(a, b named) bool { return a.entry.before(b.entry) }),
 	keys:       newKeyTree((*entry).mri),
+	expiring:   newTree(expiresBefore),
 	teams:      newTree(func(a, b team) bool { return compareGUIDs(a.id, b.id) < 0 }),
 	groupNames: newTree((*groupEntry).before),
 	groupKeys:  newKeyTree(func(g *groupEntry) string { return g.ID }),

@@ -244,7 +244,7 @@ func (n *Node) keepTime(c *Config) (ticks func() time.Time) {
 }
 
 func closeListeners(c *ServerConfig) {
-	for _, l := range []net.Listener{c.Public, c.Admin} {
+	for _, l := range []net.Listener{c.Public, c.Admin, c.Redirect} {
 		if l != nil {
 			_ = l.Close() // a second Close is harmless
 		}

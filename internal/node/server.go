@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +32,7 @@ type ServerConfig struct {
 	Admin  net.Listener // serves metrics, pprof and the admin API; may be nil
 	TLS    *tls.Config  // applies to the public listener; nil for plain HTTP
 
+	Redirect net.Listener     // redirects plain HTTP to the public URL; may be nil
 	AdminTLS *tls.Config      // applies to Admin, where callers on loopback may still use plain HTTP; may be nil
 	Renewer  *autotls.Renewer // the source of the certificate in TLS, which the caller runs; may be nil
 
@@ -56,14 +59,15 @@ const (
 
 // server runs the HTTP servers of the public and the admin listener.
 type server struct {
-	front  *front.Front
-	log    *slog.Logger
-	panics *panics.Log
-	config ServerConfig
-	public *http.Server
-	admin  *http.Server
-	fatal  func(error) // called when a listener fails; if nil, the failure is only logged
-	wg     sync.WaitGroup
+	front    *front.Front
+	log      *slog.Logger
+	panics   *panics.Log
+	config   ServerConfig
+	public   *http.Server
+	admin    *http.Server
+	redirect *http.Server
+	fatal    func(error) // called when a listener fails; if nil, the failure is only logged
+	wg       sync.WaitGroup
 }
 
 func newServer(c *Config, n *Node) *server {
@@ -71,7 +75,9 @@ func newServer(c *Config, n *Node) *server {
 	s.public = &http.Server{Handler: n.Front.Wrap(n.Front.Pages(n.drain.withoutKeepAlive(n.publicRoutes(c)))), ConnState: n.Front.Conns.ConnState}
 	s.public.Handler = withoutPlace(c.Server.Proxies.Forwarded(n.Front.Metered(s.public.Handler)))
 	s.admin = &http.Server{Handler: n.Front.Wrap(n.admin.Handler()), ConnState: n.Front.Conns.OperatorState}
-	for _, h := range []*http.Server{s.public, s.admin} {
+	s.redirect = &http.Server{Handler: redirectTo(c.Base), ConnState: n.Front.Conns.ConnState}
+	s.redirect.SetKeepAlivesEnabled(false)
+	for _, h := range []*http.Server{s.public, s.admin, s.redirect} {
 		h.ReadHeaderTimeout, h.ReadTimeout, h.IdleTimeout = headerTimeout, readTimeout, idleTimeout
 		h.MaxHeaderBytes, h.ConnContext = maxHeader, front.ConnContext
 		h.ErrorLog = slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug) // net/http logs failed TLS handshakes and similar client errors here
@@ -83,6 +89,19 @@ func newServer(c *Config, n *Node) *server {
 		s.public.MaxHeaderBytes += signin.MaxCookies
 	}
 	return s
+}
+
+// redirectTo sends browsers to the same path at a base URL. It refuses what a program sends, whose token would otherwise go
+// on crossing the network in the clear unnoticed.
+func redirectTo(base string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead || r.Header.Get("Authorization") != "" {
+			http.Error(w, "Use "+base+" instead of plain HTTP.", http.StatusForbidden)
+			return
+		}
+		target := url.URL{Path: "/" + strings.TrimPrefix(r.URL.Path, "/"), RawQuery: r.URL.RawQuery}
+		http.Redirect(w, r, strings.TrimSuffix(base, "/")+target.RequestURI(), http.StatusFound)
+	})
 }
 
 // withoutPlace removes the part of a path that is only meant for a load balancer.
@@ -139,6 +158,9 @@ func (s *server) start() error {
 		}
 		s.serve(s.admin, operators)
 	}
+	if s.config.Redirect != nil {
+		s.serve(s.redirect, accepting{s.config.Redirect, s.front})
+	}
 	return nil
 }
 
@@ -160,7 +182,7 @@ func (s *server) stopAccepting() {
 	_ = s.config.Public.Close() // a second Close is harmless
 }
 
-// close waits for the requests in progress, up to a timeout, and shuts down both servers. A request that is cut off is
+// close waits for the requests in progress, up to a timeout, and shuts down the servers. A request that is cut off is
 // no error, since its client may be the slow one.
 func (s *server) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
@@ -175,6 +197,7 @@ func (s *server) close() error {
 	if s.admin.Shutdown(told) != nil {
 		_ = s.admin.Close() // cuts off the remaining requests
 	}
+	_ = s.redirect.Close() // it has no request worth waiting for
 	s.wg.Wait()
 	if errors.Is(err, net.ErrClosed) {
 		return nil

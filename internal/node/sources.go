@@ -10,6 +10,7 @@ import (
 
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/base/pause"
+	"rollcall/internal/directory"
 	"rollcall/internal/directory/source/ldapsync"
 	"rollcall/internal/directory/source/scim"
 	"rollcall/presence"
@@ -17,7 +18,15 @@ import (
 
 // scimRoutes returns the handler through which identity providers fill the directory.
 func (n *Node) scimRoutes(c *Config) http.Handler {
-	return scim.New(scim.Config{Base: c.Base, Directory: n.directory, Authenticate: n.Front.Authenticate, HasNames: c.Verifier.HasNames})
+	return scim.New(scim.Config{Base: c.Base, Directory: n.directory, Authenticate: n.Front.Authenticate, Naming: c.naming})
+}
+
+// naming returns how a tenant's tokens name its users. Development mode has no provider whose ids a source could have.
+func (c *Config) naming(t presence.TenantID) directory.Naming {
+	if c.Issuer != nil {
+		return directory.Naming{Names: c.Verifier.HasNames(t)}
+	}
+	return c.Verifier.Naming(t)
 }
 
 // mendSCIM hides the private values that earlier releases have taken from SCIM.
@@ -40,15 +49,15 @@ func (n *Node) mendSCIM(ctx context.Context) {
 // newLDAP returns nil if the node has no LDAP server.
 func (n *Node) newLDAP(c *Config) (s *ldapsync.Syncer) {
 	if c.LDAP != nil {
-		s = ldapsync.New(*c.LDAP, n.directory, func(name string) (presence.TenantID, bool, error) {
+		s = ldapsync.New(*c.LDAP, n.directory, func(name string) (presence.TenantID, directory.Naming, error) {
 			t, ok := c.Verifier.FindTenant(name)
 			if !ok && name == "" && c.Issuer != nil {
 				t, ok = devissuer.HomeTenant, true
 			}
 			if !ok {
-				return t, false, errors.New("--ldap-tenant must name one of the node's tenants")
+				return t, directory.Naming{}, errors.New("--ldap-tenant must name one of the node's tenants")
 			}
-			return t, c.Verifier.HasNames(t), nil
+			return t, c.naming(t), nil
 		}, time.Now)
 	}
 	n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{

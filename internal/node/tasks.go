@@ -64,6 +64,7 @@ func (n *Node) startTasks(ctx context.Context, c *Config) {
 	n.wg.Go(func() { n.enforceWithdrawals(ctx) })
 	n.wg.Go(func() { n.followLeavers(ctx) })
 	n.wg.Go(func() { n.mendSCIM(ctx) })
+	n.wg.Go(func() { n.expirePeople(ctx) })
 	n.wg.Go(func() {
 		defer n.panics.All("the record of sign-ins")
 		n.signIns.Run(ctx)

@@ -45,7 +45,7 @@ func TestAdminRoutesRefuseOrReportUnknownParameters(t *testing.T) {
 	for _, route := range routesIn(t, "../admin/api.go", "/admin/v1/") {
 		method, url := route[0], n.Admin+route[1]
 		reads := method == http.MethodGet || route[1] == "/admin/v1/token"
-		filters := slices.Contains([]string{"delivery", "devices", "connections", "revocations", "keys", "policy", "company", "directory", "people", "export"}, path.Base(route[1]))
+		filters := slices.Contains([]string{"delivery", "devices", "connections", "revocations", "keys", "policy", "company", "directory", "people", "export", "list", "leave"}, path.Base(route[1]))
 		requests := [][4]string{{"?dryRun=true", "", "dryRun", "dryRun"}, {"?user=%zz", "", "query", ""}}
 		if filters { // a misspelled filter would show other rows
 			requests[0][3] = ""
@@ -53,7 +53,8 @@ func TestAdminRoutesRefuseOrReportUnknownParameters(t *testing.T) {
 		if name := path.Base(route[1]); name == "sync" || name == "import" { // these have dryRun
 			requests[0] = [4]string{"?dry_run=true", "", "dry_run", ""}
 		}
-		if route[1] != "/admin/v1/token" && route[1] != "/admin/v1/directory/import" && method+" "+route[1] != "PATCH /admin/v1/company" {
+		if route[1] != "/admin/v1/token" && route[1] != "/admin/v1/directory/import" && method+" "+route[1] != "PATCH /admin/v1/company" &&
+			method+" "+route[1] != "PUT /admin/v1/leave" {
 			requests = append(requests, [4]string{"", `{"user":"bob"}`, "reads no body", "(body)"})
 		}
 		for _, c := range requests {

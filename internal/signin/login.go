@@ -38,7 +38,7 @@ func (s *Service) signIn(w http.ResponseWriter, r *http.Request) {
 		err = s.cookies.addLogin(w, r, login)
 	}
 	if err != nil {
-		s.showFailure(w, login.View, err)
+		s.showFailure(w, r, login.View, err)
 		return
 	}
 	redirect(w, address)
@@ -75,7 +75,7 @@ func (s *Service) callback(w http.ResponseWriter, r *http.Request) {
 		err = s.cookies.of(r).setSession(w, session)
 	}
 	if err != nil {
-		s.showFailure(w, login.GetView(), err)
+		s.showFailure(w, r, login.GetView(), err)
 		return
 	}
 	redirect(w, s.config.URL+"/"+login.View)
@@ -122,21 +122,29 @@ func (s *Service) begin(ctx context.Context, login *messages.PageLogin, answer u
 }
 
 const failurePage = `<!doctype html>
-<html lang="en">
+<html lang="%[3]s">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>Sign-in failed</title>
+<title>%[4]s</title>
 <link rel="stylesheet" href="../assets/style.css">
 <main class="notice">
-<h1>Sign-in failed</h1>
-<p><a href="%s">Try again</a>. If it fails again, send this to your administrator:</p>
-<p><code>%s</code></p>
+<h1>%[4]s</h1>
+<p><a href="%[1]s">%[5]s</a>. %[6]s</p>
+<p><code lang="en">%[2]s</code></p>
 </main>
 </html>
 `
 
+// failureWords returns the language and the texts of failurePage for the browser of a request.
+func failureWords(r *http.Request) []any {
+	if strings.HasPrefix(r.Header.Get("Accept-Language"), "de") {
+		return []any{"de", "Anmeldung fehlgeschlagen", "Noch einmal versuchen", "Falls es wieder nicht klappt, senden Sie dies an Ihre Administration:"}
+	}
+	return []any{"en", "Sign-in failed", "Try again", "If it fails again, send this to your administrator:"}
+}
+
 // showFailure logs why a sign-in has failed, and shows the same text to the user.
-func (s *Service) showFailure(w http.ResponseWriter, view string, err error) {
+func (s *Service) showFailure(w http.ResponseWriter, r *http.Request, view string, err error) {
 	e := failure(err)
 	s.warnings.Warn("clients", "a sign-in to the page has failed: "+e.Code, "error", e.Text)
 	h := w.Header()
@@ -145,5 +153,5 @@ func (s *Service) showFailure(w http.ResponseWriter, view string, err error) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(statusOf(e))
 	again := s.config.URL + "/session/sign-in?" + url.Values{"return": {view}}.Encode()
-	_, _ = fmt.Fprintf(w, failurePage, html.EscapeString(again), html.EscapeString(e.Text)) // an error means that the client has disconnected
+	_, _ = fmt.Fprintf(w, failurePage, append([]any{html.EscapeString(again), html.EscapeString(e.Text)}, failureWords(r)...)...) // an error means that the client has disconnected
 }

@@ -135,6 +135,7 @@ func compareStates(a, b presence.State) int {
 		cmp.Compare(a.Since, b.Since),
 		cmp.Compare(truth(a.WithoutDevice), truth(b.WithoutDevice)),
 		cmp.Compare(a.BackAt, b.BackAt),
+		cmp.Compare(a.BackOn, b.BackOn),
 	)
 }
 

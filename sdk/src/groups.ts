@@ -19,6 +19,8 @@ export interface GroupView {
   counts: Record<Availability, number>;
   /** The members by work location, regardless of the filters. A member without one counts as `Unspecified`. */
   locations: Record<LocationType, number>;
+  /** Those of `counts` who are out of office or have time off. It has only the numbers above 0. */
+  onLeave?: Partial<Record<Availability, number>>;
   /** The number of members that pass the filters. */
   matching: number;
   /** The position of `members[0]` among them. It follows `show` when the node has answered. */
@@ -124,8 +126,8 @@ class Watch extends Raw implements GroupWatch {
     clearTimeout(this.#retry);
     this.#due = false;
     this.#asking = true;
-    const { offset, size, availability: availabilities, location: locations, orOnLeave } = this.#window;
-    const frame = { type: 'watchGroup', watch: this.#name, group: this.#group, offset, size, availabilities, locations, orOnLeave } as const;
+    const { offset, size, availability: availabilities, location: locations, orOnLeave, onLeave } = this.#window;
+    const frame = { type: 'watchGroup', watch: this.#name, group: this.#group, offset, size, availabilities, locations, orOnLeave, onLeave } as const;
     void this.#client.request(frame).catch((err: PresenceError) => {
       if (err.code === 'no_answer') this.#due = true;
       else if (err.code !== 'ended' && !this.#due) this.#fail(err);

@@ -38,6 +38,8 @@ export interface Presence {
   outsideWorkingHours?: true;
   /** When out of office ends or work begins, if the caller may know. */
   backAt?: string;
+  /** The user's day that begins at `backAt`, such as 2030-07-15, after leave in whole days. */
+  backOn?: string;
   /** `published` and `expiry` are set only when users read their own presence over HTTP. */
   note?: { content: string; pinned?: boolean; published?: string; expiry?: string };
   location?: { type: LocationType; source: 'Manual' | 'Scheduled' | 'Automatic'; placeId?: string };
@@ -50,20 +52,21 @@ export interface Presence {
 type Plain<A extends Availability & Activity> = A extends A ? { availability: A; activity?: A } : never;
 type InCall = 'InACall' | 'InAConferenceCall';
 
-/** The state of this device, valid while it is connected. */
-export type Device = { source: 'client'; idleMs?: number } & (
+type DeviceState =
   | Plain<'Available' | 'Busy' | 'DoNotDisturb' | 'BeRightBack' | 'Away'>
   | { availability: 'AvailableIdle'; activity: 'Inactive' }
   | { availability: 'Busy'; activity: InCall }
   | { availability: 'BusyIdle'; activity: 'Busy' | InCall }
-  | { availability: 'DoNotDisturb'; activity: 'Presenting' | 'UrgentInterruptionsOnly' }
-);
+  | { availability: 'DoNotDisturb'; activity: 'Presenting' | 'UrgentInterruptionsOnly' };
+
+/** The state of this device, valid while it is connected. */
+export type Device = { source: 'client'; idleMs?: number } & DeviceState;
 
 /** A session that an application keeps for the user, for 5 minutes to 4 hours. */
-export type AppSession = { source: 'app'; key: string; duration?: string } & (
-  | Plain<'Available' | 'Away'>
-  | { availability: 'Busy'; activity: InCall }
-  | { availability: 'DoNotDisturb'; activity: 'Presenting' }
+export type AppSession = { source: 'app'; key: string; duration?: string; idleMs?: number } & (
+  | DeviceState
+  | { availability: 'Busy' | 'BusyIdle'; activity: 'InAMeeting' }
+  | { availability: 'DoNotDisturb'; activity: 'Focusing' }
 );
 
 /**
@@ -126,6 +129,9 @@ export interface Leave {
   /** By default now. */
   start?: string;
   end: string;
+  /** The user's days, such as 2030-07-01. `start` and `end` then count only if the directory has no time zone for them. */
+  firstDay?: string;
+  lastDay?: string;
   note?: string;
 }
 
@@ -137,7 +143,7 @@ export type Cleared =
   | { source: 'location'; key: Location['key']; clear: true };
 
 /** `duration` is ISO 8601, `PT30M`; times are RFC 3339. An application names the `user` for whom it publishes. */
-export type Source<User = string> = (Device | AppSession | Preferred | Note | Calendar | Call | Location | Leave | Cleared) & { user?: User };
+export type Source<User = string> = (Device | AppSession | Preferred | Note | Calendar | Call | Location | Leave | (Omit<Leave, 'end'> & { lastDay: string }) | Cleared) & { user?: User };
 
 // Groups.
 
@@ -151,6 +157,8 @@ export interface GroupWindow {
   location?: readonly LocationType[];
   /** Members who are out of office or have time off pass the filter `availability`. */
   orOnLeave?: boolean;
+  /** Only the members who are out of office or have time off, or with `false` only the others. */
+  onLeave?: boolean;
 }
 
 export interface GroupMember {
@@ -162,7 +170,7 @@ export interface GroupMember {
 export type GroupRequest =
   | {
     type: 'watchGroup'; id?: number; watch: string; group: string; offset?: number; size?: number;
-    availabilities?: readonly Availability[]; locations?: readonly LocationType[]; orOnLeave?: boolean;
+    availabilities?: readonly Availability[]; locations?: readonly LocationType[]; orOnLeave?: boolean; onLeave?: boolean;
   }
   | { type: 'unwatchGroup'; id?: number; watch: string };
 
@@ -176,6 +184,7 @@ export interface GroupFrame {
   total?: number;
   counts?: Record<Availability, number>;
   locations?: Record<LocationType, number>;
+  onLeave?: Partial<Record<Availability, number>>;
   matching?: number;
   offset?: number;
   pending?: number;

@@ -23,6 +23,9 @@ export interface StoredLeave {
   key: string;
   start: string;
   end: string;
+  /** Set for leave in whole days. */
+  firstDay?: string;
+  lastDay?: string;
   note?: string;
 }
 

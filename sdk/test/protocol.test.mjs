@@ -100,14 +100,14 @@ async function play() {
   wire.send({ type: 'ping' });
   assert.deepEqual((await wire.ask({ type: 'watch', add: [ids.bob, 'no one'] })).users, ['no one']);
   await wire.ask({ type: 'activity', active: false, asleep: true });
-  assert.equal((await wire.ask({ type: 'publish', source: 'note', note: 'x\u202ey' })).code, 'bad_note');
+  assert.equal((await wire.ask({ type: 'publish', source: 'note', note: 'x\u0007y' })).code, 'bad_note');
   while ((await wire.ask({ type: 'publish', source: 'note', note: 'quick', duration: 'PT1H' })).type !== 'done');
   for (let i = 0; i < 6; i++) wire.send({ type: 'publish', source: 'note', note: `${i}`, duration: 'PT1H' });
   await wire.frame((f) => f.type === 'error' && f.retryAfterMs);
   await wire.frame((f) => f.type === 'notice' && f.code === 'token_expiring');
   await wire.ask({ type: 'token', token });
   await wire.ask({ type: 'unwatch', users: [ids.dave] });
-  await wire.ask({ type: 'watchGroup', watch: 'a', group: '*', offset: 0, size: 5, availabilities: [], orOnLeave: true, locations: ['Office'] });
+  await wire.ask({ type: 'watchGroup', watch: 'a', group: '*', offset: 0, size: 5, availabilities: [], orOnLeave: true, onLeave: false, locations: ['Office'] });
   const { type, watch } = await wire.frame((f) => f.type === 'group' && f.members);
   wire.received.push({ type, watch, error: { code: 'not_found', message: 'no group can be deleted here' } });
   await wire.ask({ type: 'unwatchGroup', watch: 'a' });

@@ -134,6 +134,7 @@ func nativeRequests() []request {
 		get("native/users", "/v1/people?user="+list(400, ",", id)),
 		get("native/groups", "/v1/groups?limit=500&q=team"),
 		get("native/person", "/v1/people/"+id(0)),
+		get("admin/list", "/admin/v1/directory/list?limit=1000&text="+common).orRefused(),
 		get("admin/search", "/admin/v1/directory/search?limit=1000&text="+common).orRefused(),
 		get("admin/status", "/admin/v1/directory?tenant="+tenant.String()),
 	}

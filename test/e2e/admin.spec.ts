@@ -88,9 +88,11 @@ test('a help desk finds out why a person is shown so, and locks them out', { tag
     await page.getByRole('link', { name: 'People', exact: true }).press('Enter');
     await expect(page.getByRole('searchbox')).toBeFocused();
     await page.keyboard.type('ali\n');
-    await expect(page.getByRole('list', { name: 'People found' })).toContainText(`Alison ${MARKUP}`);
-    for (let i = 0; i < 3; i++) await page.keyboard.press('Tab');
-    await page.keyboard.press('Enter');
+    await expect(page.getByText('2 found')).toBeVisible();
+    await expect(page.getByRole('list', { name: 'People' })).toContainText(`Alison ${MARKUP}`);
+    await page.getByRole('link', { name: 'Alice Archer' }).press('Enter');
+    await expect(page.getByRole('heading', { name: 'Alice Archer' })).toBeFocused();
+    await page.getByRole('link', { name: 'Why they are shown' }).press('Enter');
     await expect(page.getByRole('heading', { name: 'Alice Archer' })).toBeFocused();
   });
 

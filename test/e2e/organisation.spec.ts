@@ -177,6 +177,56 @@ test('an administrator imports people with a choice of columns and teams', async
   });
 });
 
+async function openPerson(text: string): Promise<void> {
+  await link('People').click();
+  await page.getByRole('list', { name: 'People' }).getByRole('link').filter({ hasText: text }).click();
+}
+
+test('a person joins, marries, falls ill and leaves', async () => {
+  await start(true);
+  const field = (name: string) => page.getByRole('dialog').getByLabel(name, { exact: true });
+  const day = (ahead: number) => new Date(Date.now() + ahead * 86_400_000).toISOString().slice(0, 10);
+  const seen = async () => (await call('/v1/presence?user=mia.new@example.com', tokenOf('ada@example.com'))).text();
+  await link('People').click();
+  await button('Add a person…').click();
+  await field('Name').fill('Mia Old');
+  await field('Mail address').fill('mia.old@example.com');
+  await field('Department').fill('Sales');
+  await inspect('add');
+  await confirm('Save');
+  await shows('1 found');
+  await page.getByRole('searchbox').fill('');
+  await button('Search').click();
+  await shows('4 listed');
+  await inspect('people');
+
+  await openPerson('Mia');
+  await button('Edit…').click();
+  await field('Name').fill('Mia New');
+  await field('Mail address').fill('mia.new@example.com');
+  await field('Leaving date').fill(day(30));
+  await confirm('Save');
+  await expect(page.getByRole('heading', { name: 'Mia New' })).toBeVisible();
+  await shows('They can sign in until');
+  expect([await statusOf('mia.old@example.com'), await statusOf('mia.new@example.com')]).toEqual([401, 200]);
+  expect((await node.command('directory', 'export')).match(/Mia (Old|New)/g)).toEqual(['Mia New']);
+
+  await button('Enter an absence…').click();
+  await field('First day').fill(day(-1));
+  await field('Last day').fill(day(2));
+  await confirm('Save');
+  expect(await seen()).toContain(`"backOn":"${day(3)}"`);
+  await inspect('person');
+  await page.getByRole('button', { name: 'Remove the absence' }).click();
+  await expect.poll(seen).not.toContain('outOfOffice');
+
+  await button('Edit…').click();
+  await field('Leaving date').fill(day(-1));
+  await confirm('Save');
+  await shows('They cannot sign in');
+  expect(await statusOf('mia.new@example.com')).toBe(401);
+});
+
 test('people who match no entry are added, deactivated or corrected', { tag: '@integration' }, async () => {
   await start(true);
   for (const name of ['Grace Hopper', 'Gus Guest', 'Sam Stranger'])
@@ -199,17 +249,14 @@ test('people who match no entry are added, deactivated or corrected', { tag: '@i
   await shows('Everybody who has signed in is on your list.');
   expect(await node.command('directory', 'export')).toMatch(/Gus Guest.*gus@example.com/);
 
-  await link('People').click();
   // The file spells Ada's address with a capital, and her token does not.
-  for (const [login, verb, status] of [
-    ['sam', 'Reactivate', 200],
-    ['ada', 'Deactivate', 401],
+  for (const [login, verb, confirmed, status] of [
+    ['sam', 'Let in again', 'Let in', 200],
+    ['ada', 'Lock out', 'Lock out', 401],
   ] as const) {
-    await page.getByRole('searchbox').fill(login);
-    await button('Search').click();
-    await expect(page.locator('.profile')).toContainText(`${login}@`, { ignoreCase: true });
+    await openPerson(`${login}@`);
     await button(`${verb}…`).click();
-    await confirm(verb);
+    await confirm(confirmed);
     expect(await statusOf(`${login}@example.com`)).toBe(status);
   }
 
@@ -217,8 +264,7 @@ test('people who match no entry are added, deactivated or corrected', { tag: '@i
     const token = tokenOf('gus@example.com');
     const photo = (await page.locator('.brand').screenshot()).toString('base64');
     await call('/v1/me/profile', token, { method: 'PUT', body: JSON.stringify({ photo }) });
-    await page.getByRole('searchbox').fill('gus');
-    await button('Search').click();
+    await openPerson('gus@');
     await button('Remove the photo…').click();
     await confirm('Remove');
     expect(await (await call('/v1/me/profile', token)).json()).not.toHaveProperty('own.photo');

@@ -3,7 +3,8 @@ import { expect, test } from '@playwright/test';
 import { de } from '../../web/src/language/de';
 import { en } from '../../web/src/language/en';
 import { startOfDay } from '../../web/src/language/zones';
-import { splitLinks, telephoneLink } from '../../web/src/people/links';
+import { splitLinks } from '../../web/src/people/links';
+import { telephoneLink } from '../../web/src/people/phone';
 
 test('a translation has the placeholders of the English text', () => {
   const placeholders = (texts: Record<string, string>) =>
@@ -22,12 +23,17 @@ test('only web addresses become links, and no text is lost', () => {
 });
 
 test('telephone numbers can be dialled as directories write them', () => {
-  expect(['+49 (0)30 1234-56', '(416) 555 0100 x12', '030/123 ext. 4', 'none'].map(telephoneLink)).toEqual([
-    'tel:+4930123456',
-    'tel:4165550100;ext=12',
-    'tel:030123;ext=4',
-    undefined,
-  ]);
+  const links: [string, string, string?][] = [
+    ['+49 (0)30 1234-56', '', 'tel:+4930123456'],
+    ['(416) 555 0100 x12', 'CA', 'tel:4165550100;ext=12'],
+    ['030/123 ext. 4', 'DE', 'tel:030123;ext=4'],
+    ['030 5550 102 / 0171 5550 102', 'DE', 'tel:0305550102'],
+    ['0049 (0)30 5550108', '', 'tel:+49305550108'],
+    ['+1 555 555 0109 ext: 7', '', 'tel:+15555550109;ext=7'],
+    ['604-555-0103 Local 212', 'CA'],
+    ['none', 'DE'],
+  ];
+  for (const [text, region, link] of links) expect(telephoneLink(text, region), text).toBe(link);
 });
 
 test('a day begins at its first moment, also where summer time skips or repeats midnight', () => {

@@ -97,8 +97,8 @@ func (c *component) collect(top, dir string) error {
 	return nil
 }
 
-// preact returns the library that is bundled into the page. The bundle ends with its licence.
-func preact(root string) (*component, error) {
+// bundled returns a library that is bundled into a file of the page. That file ends with its licence.
+func bundled(root, name, file string) (*component, error) {
 	var lock struct {
 		Packages map[string]struct{ Version string }
 	}
@@ -109,14 +109,15 @@ func preact(root string) (*component, error) {
 	if err := json.Unmarshal(text, &lock); err != nil {
 		return nil, err
 	}
-	bundle, err := os.ReadFile(filepath.Join(root, "web/assets/app.js"))
+	bundle, err := os.ReadFile(filepath.Join(root, "web/assets", file))
 	if err != nil {
 		return nil, err
 	}
-	_, license, _ := bytes.Cut(bundle, []byte("This file includes Preact.\n\n"))
+	_, license, _ := bytes.Cut(bundle, []byte("/* This file includes "))
+	_, license, _ = bytes.Cut(license, []byte("\n\n"))
 	license, _, _ = bytes.Cut(license, []byte("*/"))
 	return &component{
-		name: "preact", version: lock.Packages["node_modules/preact"].Version, registry: "npm", files: map[string][]byte{"LICENSE": license},
+		name: name, version: lock.Packages["node_modules/"+name].Version, registry: "npm", files: map[string][]byte{"LICENSE": license},
 	}, nil
 }
 

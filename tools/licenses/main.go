@@ -28,11 +28,13 @@ func run(root, goos, goarch, version, dir string) error {
 	if err != nil {
 		return err
 	}
-	bundled, err := preact(root)
-	if err != nil {
-		return err
+	for _, library := range [][2]string{{"preact", "app.js"}, {"libphonenumber-js", "phone.js"}} {
+		c, err := bundled(root, library[0], library[1])
+		if err != nil {
+			return err
+		}
+		components = append(components, c)
 	}
-	components = append(components, bundled)
 	for _, c := range components {
 		if err := c.identify(); err != nil {
 			return err

@@ -3,7 +3,7 @@
 import type { Person } from '@rollcall/sdk/directory';
 import { useEffect, useState } from 'preact/hooks';
 import { Board } from './board/Board.js';
-import { Logo, useCompanyName, useCompanyReads } from './company.js';
+import { Logo, logoHasName, useCompanyName, useCompanyReads } from './company.js';
 import { DemoLinks, isGuest } from './developer/Demo.js';
 import { DeveloperTools } from './developer/DeveloperTools.js';
 import { language, t } from './language/index.js';
@@ -64,14 +64,15 @@ function Header({ adminUrl, onSettings }: { adminUrl?: string; onSettings(): voi
   useCompanyReads();
   return (
     <header>
+      <button class="skip wide-only" onClick={() => document.querySelector<HTMLElement>('#you .group :is(button, input, select)')?.focus()}>{t('toYourStatus')}</button>
       <div class="bar">
         <p class="brand">
-          <Logo /> <bdi>{useCompanyName()}</bdi> {development && <span class="tag">{t('development')}</span>}
+          <Logo /> <bdi class={useStore(logoHasName) ? 'unseen' : undefined}>{useCompanyName()}</bdi> {development && <span class="tag">{t('development')}</span>}
         </p>
         {development && <DemoLinks adminUrl={adminUrl} />}
         <Link />
         <button class="quiet round" aria-label={t('settings')} title={t('settings')} aria-haspopup="dialog" onClick={onSettings}><Icon name="settings" /></button>
-        <button class="quiet round" aria-label={t('signOut')} title={t('signOut')} onClick={() => signOut().catch(trouble)}><Icon name="leave" /></button>
+        <button class="quiet round wide-only" aria-label={t('signOut')} title={t('signOut')} onClick={() => signOut().catch(trouble)}><Icon name="leave" /></button>
         <OwnButton />
       </div>
       <StaleBanner />

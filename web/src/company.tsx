@@ -43,7 +43,11 @@ export function useTitle(...parts: string[]): void {
   useEffect(() => void (document.title = title), [title]);
 }
 
+/** A logo that is much wider than high spells the name, which then need not stand beside it. */
+export const logoHasName = new Store(false);
+
 export function Logo() {
   const { logo } = useStore(company);
-  return <img class={logo ? 'logo own' : 'logo'} src={logo ?? 'assets/icon.svg'} alt="" />;
+  return <img class={logo ? 'logo own' : 'logo'} src={logo ?? 'assets/icon.svg'} alt=""
+    onLoad={({ currentTarget: image }) => logoHasName.set(image.naturalWidth > 2.5 * image.naturalHeight)} />;
 }

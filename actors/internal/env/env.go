@@ -64,6 +64,10 @@ const StatementProtocol = 11
 // places and ShowReturn of working hours.
 const AbsenceProtocol = 9
 
+// mirrorProtocol is the first protocol version in which an application's session may have any pair of
+// [presence.CheckAppSource].
+const mirrorProtocol = 11
+
 // RoomProtocol is the first version of the protocol between nodes that has rooms.
 const RoomProtocol = 9
 
@@ -149,6 +153,9 @@ func (e *Env) RequireSupport(ms []presence.Mutation) error {
 	for i := range ms {
 		if lost := lostBeforeAbsenceProtocol(ms[i].Value); lost != "" {
 			return e.Tables.Require(AbsenceProtocol, "cannot keep "+lost)
+		}
+		if s, ok := ms[i].Value.(presence.Session); ok && s.Mirrors() {
+			return e.Tables.Require(mirrorProtocol, "refuses this status from an application")
 		}
 		if ms[i].Op != presence.Put || !ms[i].Key.Setting() {
 			continue

@@ -17,7 +17,7 @@ const (
 var settings = map[Scope][]string{
 	PerMachine: {
 		"config", "name", "data", "reset-data", "accept-user-ids", "agent-downloads", "max-sockets", "max-handshakes",
-		"listen", "public-url", "tls-cert", "tls-key", "acme-cache", "admin-listen", "admin-tls-cert", "admin-tls-key",
+		"listen", "redirect-listen", "public-url", "tls-cert", "tls-key", "acme-cache", "admin-listen", "admin-tls-cert", "admin-tls-key",
 		"gossip-listen", "peer-listen", "gossip-advertise", "peer-advertise", "join", "roles", "zone", "secrets",
 	},
 	Shared: {

@@ -27,6 +27,7 @@ var routes = map[string]Role{
 	"GET /admin/v1/revocations":      HelpDesk,
 	"GET /admin/v1/directory":        HelpDesk,
 	"GET /admin/v1/directory/people": HelpDesk,
+	"GET /admin/v1/directory/list":   HelpDesk,
 	"GET /admin/v1/directory/search": HelpDesk,
 	"GET /admin/v1/connectors":       HelpDesk,
 	"GET /admin/v1/tenants":          HelpDesk,

@@ -25,7 +25,11 @@ func Zone(text string) (*time.Location, error) {
 	}
 	// Also try the name with a plus sign in front. In a URL's query, the plus of +01:00 becomes a blank, which was
 	// trimmed above.
-	for _, offset := range []string{name, "+" + name} {
+	offsets := []string{name, "+" + name}
+	if len(name) == len("GMT+01:00") && (strings.EqualFold(name[:3], "GMT") || strings.EqualFold(name[:3], "UTC")) { // as Google writes it
+		offsets = append(offsets, name[3:])
+	}
+	for _, offset := range offsets {
 		if zone := (Reference{}).zoneOf(offset); zone != nil {
 			return zone, nil
 		}

@@ -1,6 +1,7 @@
 // Package portrait turns a photo into the small square picture that stands beside a person's name.
 //
 // The picture is encoded anew from the pixels, so nothing else of the file remains, such as the place where it was taken.
+// A photo that is kept at its size loses its metadata by Strip.
 // The package stores nothing. It uses only the standard library, so that programs with package client need no further module.
 package portrait
 

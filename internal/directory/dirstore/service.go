@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/internal/base/portrait"
 	"rollcall/internal/directory"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
@@ -183,6 +184,16 @@ func (s *Service) Tenants() (ids []presence.TenantID) {
 	return ids
 }
 
+// Expired returns the tenants that have an active person whose leaving date has come.
+func (s *Service) Expired(now time.Time) (ids []presence.TenantID) {
+	for id, t := range *s.tenants.Load() {
+		if len(t.visible.Load().Expire(now).People) > 0 {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // OnChange registers f to be called for every later change, made at any node. The calls for one tenant are in order,
 // and each comes once the change is visible through the method Of. f must not block or write to the directory.
 func (s *Service) OnChange(f func(directory.Event)) {
@@ -215,7 +226,7 @@ func (s *Service) Photo(u presence.UserID) (data []byte, contentType string, err
 	if contentType, err = directory.PhotoType(item.Attachment); err != nil { // the photo has just been removed, or is damaged
 		return nil, "", directory.ErrNotFound
 	}
-	return item.Attachment, contentType, nil
+	return portrait.Strip(item.Attachment), contentType, nil // earlier releases have stored photos as they came
 }
 
 func (s *Service) find(id presence.TenantID) *tenant { return (*s.tenants.Load())[id] }

@@ -31,8 +31,12 @@ func (m *model) view(group int, viewer Viewer, w *Window) (s Summary, members []
 		s.Total++
 		s.Availability[state.Availability]++
 		s.Location[state.Location.Type]++
-		onLeave := w.OrOnLeave && (state.OutOfOffice || state.Location.Type == presence.LocationTimeOff)
-		if len(w.Availability) > 0 && !onLeave && !slices.Contains(w.Availability, state.Availability) ||
+		onLeave := state.OutOfOffice || state.Location.Type == presence.LocationTimeOff
+		if onLeave {
+			s.OnLeave[state.Availability]++
+		}
+		if w.OnLeave != nil && *w.OnLeave != onLeave ||
+			len(w.Availability) > 0 && (!onLeave || !w.OrOnLeave) && !slices.Contains(w.Availability, state.Availability) ||
 			len(w.Location) > 0 && !slices.Contains(w.Location, state.Location.Type) {
 			continue
 		}
@@ -133,6 +137,9 @@ func (h *history) set() {
 
 func (h *history) window() *Window {
 	w := &Window{Offset: h.IntN(3) * h.IntN(9), Size: h.IntN(16), OrOnLeave: h.IntN(2) == 0}
+	if h.IntN(3) == 0 {
+		w.OnLeave = new(h.IntN(2) == 0)
+	}
 	for range h.IntN(2) * h.IntN(6) {
 		w.Availability = append(w.Availability, presence.Availability(h.IntN(Availabilities)))
 	}

@@ -42,6 +42,7 @@ func (c *Counts) Totals() (t Totals) {
 		n := c[i] + c[pairs+i]
 		t.Availability[i/Locations] += n
 		t.Location[i%Locations] += n
+		t.OnLeave[i/Locations] += c[pairs+i]
 	}
 	return t
 }
@@ -50,15 +51,17 @@ func (c *Counts) Totals() (t Totals) {
 type Totals struct {
 	Availability [Availabilities]int32
 	Location     [Locations]int32
+	OnLeave      [Availabilities]int32 // those of Availability who are out of office or have time off
 }
 
-// Window selects part of a group: up to Size members, starting at Offset, of those that pass both filters. An empty
+// Window selects part of a group: up to Size members, starting at Offset, of those that pass all filters. An empty
 // filter matches everybody.
 type Window struct {
 	Offset, Size int
 	Availability []presence.Availability
 	Location     []presence.LocationType
-	OrOnLeave    bool // members who are out of office or have time off pass the filter Availability
+	OrOnLeave    bool  // members who are out of office or have time off pass the filter Availability
+	OnLeave      *bool // if not nil, only those members pass, or only the others
 }
 
 // classes reports for each class whether it passes the filters.
@@ -67,6 +70,9 @@ func (w *Window) classes() (passes [2 * pairs]bool) {
 	for i := range pairs {
 		available, there := availabilities>>(i/Locations)&1 == 1, locations>>(i%Locations)&1 == 1
 		passes[i], passes[pairs+i] = there && available, there && (available || w.OrOnLeave)
+		if w.OnLeave != nil {
+			passes[i], passes[pairs+i] = passes[i] && !*w.OnLeave, passes[pairs+i] && *w.OnLeave
+		}
 	}
 	return passes
 }

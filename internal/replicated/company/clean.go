@@ -10,6 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"rollcall/internal/base/pasted"
 	"rollcall/internal/directory"
 )
 
@@ -20,12 +21,7 @@ const (
 )
 
 func cleanName(name string) (string, error) {
-	name = strings.Join(strings.Fields(strings.Map(func(r rune) rune {
-		if r == '\ufeff' || unicode.Is(unicode.Bidi_Control, r) { // they come with pasted text
-			return -1
-		}
-		return r
-	}, name)), " ")
+	name = strings.Join(strings.Fields(pasted.Line(name)), " ")
 	if strings.ContainsFunc(name, unicode.IsControl) {
 		return "", errors.New("the name has a control character")
 	}

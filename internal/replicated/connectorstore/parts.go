@@ -78,6 +78,7 @@ func (s *Store) readParts(tenant presence.TenantID, people *directory.Snapshot) 
 			links := &parts[PartOf(r.Key)].links
 			*links = append(*links, messages.CalendarLinkJSON{
 				ID: r.linkID(), User: u.MRI, Mail: cmp.Or(p.Mail, r.link.Mail), TimeZone: p.Shown().TimeZone, URL: r.link.URL, Added: r.addedAt(),
+				Account: accountOf(&p),
 			})
 		}
 	}
@@ -89,4 +90,16 @@ func (s *Store) readParts(tenant presence.TenantID, people *directory.Snapshot) 
 		}
 	}
 	return parts
+}
+
+// accountOf returns a person's other mail addresses, or nil. A user name counts if it is one.
+func accountOf(p *directory.Person) *messages.AccountJSON {
+	a := &messages.AccountJSON{Addresses: p.Addresses}
+	if strings.Contains(p.UserName, "@") && !strings.EqualFold(p.UserName, p.Mail) {
+		a.Login = p.UserName
+	}
+	if a.Login == "" && len(a.Addresses) == 0 {
+		return nil
+	}
+	return a
 }

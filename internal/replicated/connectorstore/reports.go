@@ -135,8 +135,8 @@ func checkReport(name string, r *messages.ConnectorReportJSON) error {
 	switch {
 	case r.Process == "":
 		return messages.ErrBadRequest.With("process: want a name for the process that reports")
-	case r.Subject != messages.SubjectCalendar && r.Subject != messages.SubjectPhone:
-		return messages.ErrBadRequest.With("subject: want calendar or phone")
+	case r.Subject != messages.SubjectCalendar && r.Subject != messages.SubjectPhone && r.Subject != messages.SubjectTeams:
+		return messages.ErrBadRequest.With("subject: want calendar, phone or teams")
 	case len(r.Problems) > messages.MaxConnectorProblems:
 		return messages.ErrBadRequest.With(fmt.Sprintf("problems: want at most %d", messages.MaxConnectorProblems))
 	case len(r.Problems) > 0 && r.ProblemsTag == "":

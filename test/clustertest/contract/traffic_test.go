@@ -141,7 +141,7 @@ func frames(c *client) {
 	s.next("pong")
 	s, _ = c.connect(c.token("bob"), "tab", fmt.Sprintf(`,"session":%q,"ack":%s`, welcome["session"], seq))
 	s.do(`{"type":"unwatch","id":5,"sentAt":` + c.now() + `,"users":["` + alice + `"]}`)
-	s.send(`{"type":"watchGroup","watch":"a","group":"*","offset":0,"size":5,"availabilities":[],"orOnLeave":true,"locations":["Office","Unspecified"]}`)
+	s.send(`{"type":"watchGroup","watch":"a","group":"*","offset":0,"size":5,"availabilities":[],"orOnLeave":true,"onLeave":false,"locations":["Office","Unspecified"]}`)
 	s.next("group")
 	s.do(`{"type":"watchGroup","id":9,"watch":"a","group":"*"}`)
 	s.do(`{"type":"unwatchGroup","id":10,"watch":"a"}`)
@@ -180,7 +180,7 @@ func eventStreams(c *client) {
 
 	ticket := c.call(200, "bob", "POST /v1/ticket", "")["ticket"].(string)
 	c.events("", "/v1/events?ticket="+ticket+"&watch="+alice)("done")
-	c.events("bob", "/v1/events?group=*&offset=0&size=5&availabilities=Offline&availabilities=Available&orOnLeave=true&locations=Unspecified")("group")
+	c.events("bob", "/v1/events?group=*&offset=0&size=5&availabilities=Offline&availabilities=Available&orOnLeave=true&onLeave=false&locations=Unspecified")("group")
 }
 
 func tenantRoutes(c *client) {
@@ -264,10 +264,13 @@ func operatorRoutes(c *client) {
 	for _, file := range []string{"Email,Team\nzoe@example.com,Canteen\n", "Nom\nZoe\n"} {
 		c.call(200, "operator", "POST /admin/v1/directory/preview?onlyGroup=Canteen", file)
 	}
+	c.call(200, "operator", "PUT /admin/v1/leave?user=zoe@example.com",
+		`{"firstDay":"2020-01-01","lastDay":"`+time.Now().AddDate(0, 0, 3).Format(time.DateOnly)+`","note":"Ask Bob"}`)
 	for _, request := range []string{
 		"GET /admin/v1/directory", "GET /admin/v1/directory/export?separator=semicolon", "GET /admin/v1/directory/groups", "GET /admin/v1/tenants",
 		"GET /admin/v1/directory/search?text=zoe&limit=5", "GET /admin/v1/directory/search?users=zoe@example.com",
-		"DELETE /admin/v1/directory/photo?user=zoe@example.com",
+		"DELETE /admin/v1/directory/photo?user=zoe@example.com", "GET /admin/v1/directory/list?text=zoe&limit=1&cursor=",
+		"GET /admin/v1/leave?user=zoe@example.com", "DELETE /admin/v1/leave?user=zoe@example.com&firstDay=2020-01-01",
 		"GET /admin/v1/directory/people?user=zoe@example.com", "DELETE /admin/v1/directory/people?user=zoe@example.com",
 	} {
 		c.call(200, "operator", request, "")

@@ -6,7 +6,7 @@ export interface Place {
   view: string;
   /** A user's full id, which begins with the tenant. */
   user?: string;
-  /** A part of the view "organisation". */
+  /** A part of the view. */
   section?: string;
   tenant?: string;
 }
@@ -20,6 +20,9 @@ function current(): Place {
 export const place = new Store(current());
 addEventListener('hashchange', () => place.set(current()));
 
-export const linkToPerson = (user: string): string => `#people?${new URLSearchParams({ user })}`;
+/** Returns the link to the diagnosis of a person's presence, or without a user to its search. */
+export const linkToPerson = (user?: string): string => `#people?${new URLSearchParams(user ? { user } : { section: 'lookup' })}`;
+
+export const linkToEntry = (user: string): string => `#people?${new URLSearchParams({ section: 'entry', user })}`;
 
 export const linkToSection = (section: string, tenant = place.value.tenant): string => `#organisation?${new URLSearchParams(tenant ? { section, tenant } : { section })}`;

@@ -3,7 +3,7 @@
 import type { Person } from '@rollcall/sdk/directory';
 import { everybody } from '@rollcall/sdk/groups';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { company, Logo, useCompanyReads, useTitle } from '../company.js';
+import { company, Logo, logoHasName, useCompanyReads, useTitle } from '../company.js';
 import { useClientState } from '../connection.js';
 import { t } from '../language/index.js';
 import { longDate, timeOfDay, useNow } from '../language/time.js';
@@ -47,6 +47,7 @@ export function Board({ closable, onFailed }: { closable?: boolean; onFailed?():
   const page = turned < pages ? turned : 0;
   const title = useGroupName(team ?? everybody);
   const { name, logo } = useStore(company);
+  const spelled = useStore(logoHasName) && logo;
   const entries = new Map(Array.from({ length: size }, (_, i) => roster.at(page * size + i)).map((entry) => [entry?.person.user, entry]));
   const seesNobody = useContext(ViewerContext)?.privacy.value?.seesNobody;
   const allHidden = roster.count('PresenceUnknown') < roster.total ? 'nobodyOnline' : seesNobody ? 'mutualHiding' : 'nobodyShares';
@@ -64,7 +65,7 @@ export function Board({ closable, onFailed }: { closable?: boolean; onFailed?():
   return (
     <main class="board" data-stale={useClientState().status !== 'connected' || undefined}>
       <div class="head">
-        <h1>{logo && <Logo />}<bdi>{name && team ? `${title} · ${name}` : (name ?? title)}</bdi></h1>
+        <h1>{logo && <Logo />}<bdi class={spelled && !team ? 'unseen' : undefined}>{name && team ? (spelled ? title : `${title} · ${name}`) : (name ?? title)}</bdi></h1>
         <Filters roster={roster} filter={filter} onChange={setFilter} />
         <Clock />
       </div>

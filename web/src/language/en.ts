@@ -31,6 +31,13 @@ export const en = {
   changeWaits: 'Your change is not saved yet. Waiting for the server…',
   changeLost: 'Your change was not saved: the server could not be reached. Please try again.',
   failed: 'That did not work: {reason}',
+  // The causes of the node's errors. `{detail}` is the node's own text, which is English.
+  causeRate: '{detail}',
+  causeRights: '{detail}',
+  causeNote: '{detail}',
+  causeTime: '{detail}',
+  causeBusy: '{detail}',
+  causeOther: '{detail}',
   tryAgainAt: '(try again at {time})',
 
   // Controls
@@ -58,6 +65,7 @@ export const en = {
   searchPeople: 'Search people',
   searchResults: 'Found',
   onlyTeamsFound: 'No person matches, but these teams do:',
+  foundCount: 'Found: {n}',
   moreFound: 'Not shown or counted: {n} more. Type more to narrow the search.',
   filters: 'Filters',
   areAvailable: 'available',
@@ -67,7 +75,7 @@ export const en = {
   arePresenceUnknown: 'unknown',
   areOffice: 'in the office',
   areRemote: 'remote',
-  areTimeOff: 'off',
+  areOnLeave: 'on leave',
   denseView: 'Dense view',
   nobodyMatches: 'Nobody matches these filters.',
   listFailed: 'This list cannot be shown: {reason}',
@@ -106,6 +114,7 @@ export const en = {
   blockedHint: 'Blocked: this person sees you as offline.',
 
   // One's own status
+  toYourStatus: 'Skip to your status',
   yourStatus: 'Your status',
   untilStored: 'Until {time}',
   untilTime: 'Until a time…',
@@ -124,6 +133,7 @@ export const en = {
   workLocation: 'Work location',
   notSet: 'Not set',
   asUsual: 'As usual',
+  placeOnLeave: 'During leave that is entered here, others see no work location.',
   placeShown: 'Others see “{place}”.',
   shownUntilChanged: 'Shown until you change it',
   enterLeave: 'Enter leave',
@@ -211,6 +221,9 @@ export const en = {
   remedy_outlook_refuses: 'Outlook refuses to hand over this calendar. If that lasts, remove the link and ask your administrator to connect Microsoft 365.',
   linkUnread: 'Your calendar could not be read since {time}: {reason}. This often passes. If it lasts, add a new link or ask your administrator.',
   calendarUnread: 'Your calendar could not be read since {time}: {reason}',
+  teamsRead: 'Your organisation reads people’s status from Microsoft Teams, but not their notes or places. To be hidden here, choose “Appear offline” here.',
+  teamsUnread: 'Your status in Teams could not be read since {time}: {reason}',
+  teamsDown: 'Microsoft Teams has not been read since {time}, so your status there does not show.',
   phoneUnread: 'Your desk phone could not be read since {time}: {reason}',
   readInPart: 'Not everything could be read: {reason}',
   callsNotShown: 'Your calls are not shown: {reason}',

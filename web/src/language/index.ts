@@ -20,6 +20,7 @@ function apply(): void {
   const code = [asked, language.value, ...navigator.languages].map(base).find((tag) => Object.hasOwn(languages, tag)) ?? 'en';
   texts = languages[code]!;
   locale = navigator.languages.find((tag) => base(tag) === code && /^[a-z]+(-[a-z\d]+)*$/i.test(tag)) ?? code;
+  if (code === 'en' && base(navigator.language) !== 'en') locale = 'en-GB'; // has a 24-hour clock, as most other languages do
   document.documentElement.lang = code;
 }
 
@@ -30,7 +31,7 @@ const stopFollowing = language.subscribe(apply);
 export function fixEnglish(fixed: Texts): void {
   stopFollowing();
   texts = fixed;
-  if (!locale.startsWith('en')) locale = 'en-GB'; // has a 24-hour clock, as most other languages do
+  if (!locale.startsWith('en')) locale = 'en-GB';
   document.documentElement.lang = 'en';
 }
 

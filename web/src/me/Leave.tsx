@@ -3,22 +3,16 @@
 import type { StoredLeave } from '@rollcall/sdk/schedule';
 import { useState } from 'preact/hooks';
 import { useConnection } from '../connection.js';
+import { daysAfter, leaveTimes, todayIn } from '../language/days.js';
 import { t } from '../language/index.js';
-import { startOfDay, wallTime } from '../language/zones.js';
 import { dayOrTime, returnText } from '../people/status.js';
 import { Dialog } from '../ui/Dialog.js';
 import { Icon } from '../ui/Icon.js';
-import { trouble } from '../ui/Notices.js';
+import { reasonOf, trouble } from '../ui/Notices.js';
 import { useViewer } from '../viewer.js';
-import { usePlaceDuringLeave } from './WorkLocation.js';
 import { useEnsureZone } from './zone.js';
 
 const FURTHEST = 365; // days from today; the node refuses a later end
-const DAY = 86_400_000;
-
-// A day is the value of a `date` field.
-const dayOf = (wall: number) => new Date(wall).toISOString().slice(0, 10);
-const daysAfter = (day: string, count: number) => dayOf(Date.parse(day) + count * DAY);
 
 function weekdayAfter(day: string): string {
   const weekday = new Date(day).getUTCDay();
@@ -26,7 +20,7 @@ function weekdayAfter(day: string): string {
 }
 
 export function LeaveItem({
-  leave: { key, start, end, note },
+  leave: { key, start, end, firstDay, lastDay, note },
   onCancelled,
 }: {
   leave: StoredLeave;
@@ -34,19 +28,17 @@ export function LeaveItem({
 }) {
   const { client } = useConnection();
   const { timeZone } = useViewer().me.person;
-  const place = usePlaceDuringLeave();
   const cancel = async () => {
     await client.publish({ source: 'leave', key, clear: true });
     onCancelled();
-    await place.restore(key);
   };
-  const title = t('leaveFrom', { day: dayOrTime(start, timeZone) });
+  const title = t('leaveFrom', { day: dayOrTime(start, timeZone, firstDay) });
   return (
     <li>
       <div class="grow">
         <p>{title}</p>
         <p class="muted small">
-          {returnText(end, timeZone)}
+          {returnText(end, timeZone, lastDay && daysAfter(lastDay, 1))}
           {note && (
             <>
               {' '}
@@ -68,9 +60,8 @@ export function LeaveItem({
 
 export function LeaveDialog({ onClose }: { onClose: () => void }) {
   const { client } = useConnection();
-  const place = usePlaceDuringLeave();
   const ensureZone = useEnsureZone();
-  const today = dayOf(wallTime(Date.now(), useViewer().me.person.timeZone));
+  const today = todayIn(useViewer().me.person.timeZone);
   const latest = daysAfter(today, FURTHEST);
   const [first, setFirst] = useState(today);
   const [back, setBack] = useState(weekdayAfter(today));
@@ -87,15 +78,13 @@ export function LeaveDialog({ onClose }: { onClose: () => void }) {
     await client.publish({
       source: 'leave',
       key: first,
-      start: startOfDay(first, zone).toISOString(),
-      end: startOfDay(back, zone).toISOString(),
+      ...leaveTimes(first, daysAfter(back, -1), zone),
       note: note.trim(),
     });
-    if (first <= today) await place.clear(first);
   };
   const submit = (event: Event) => {
     event.preventDefault();
-    save().then(onClose, (err: Error) => setError(t('failed', { reason: err.message })));
+    save().then(onClose, (err: Error) => setError(t('failed', { reason: reasonOf(err) })));
   };
   return (
     <Dialog id="leave" title={t('enterLeave')} onClose={onClose}>

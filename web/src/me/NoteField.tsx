@@ -1,6 +1,6 @@
 // The user's note. Enter shares it, Shift+Enter begins a new line.
 
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { t } from '../language/index.js';
 import { when } from '../language/time.js';
 import { trouble } from '../ui/Notices.js';
@@ -17,7 +17,9 @@ export function NoteField({ note, expiry, onPublished }: { note: string; expiry?
   const text = draft?.text ?? note;
   const left = LONGEST - [...text.trim()].length;
   const publish = async (content: string) => send(content ? { source: 'note', note: content, ...durationOf(ending) } : { source: 'note', clear: true });
+  const field = useRef<HTMLTextAreaElement>(null);
   const share = (shared: string) => {
+    field.current!.focus(); // the button that has the focus is about to disappear
     setDraft({ text: shared });
     publish(shared.trim()).then(() => {
       setDraft((now) => (now?.text === shared ? { text: shared, replaces: note } : now));
@@ -36,7 +38,7 @@ export function NoteField({ note, expiry, onPublished }: { note: string; expiry?
         <EndingSelect label={t('keep')} endless={t('untilCleared')} ending={ending} onChange={(end) => (setEnding(end), text && setDraft({ text }))} />
       </div>
       <EndingTime label={t('keepUntil')} ending={ending} onChange={(end) => (setEnding(end), text && setDraft({ text }))} />
-      <textarea id="note" dir="auto" placeholder={t('notePrompt')} aria-invalid={left < 0} value={text}
+      <textarea ref={field} id="note" dir="auto" placeholder={t('notePrompt')} aria-invalid={left < 0} value={text}
         onInput={(event) => setDraft({ text: event.currentTarget.value })} onKeyDown={onKeyDown} />
       {(text || note) && (
         <div class="line">

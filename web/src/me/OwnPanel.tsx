@@ -10,6 +10,7 @@ import { absenceText, statusText } from '../people/status.js';
 import { SavedStore, useStore } from '../store.js';
 import { Avatar } from '../ui/Avatar.js';
 import { Icon } from '../ui/Icon.js';
+import { trouble } from '../ui/Notices.js';
 import { useViewer } from '../viewer.js';
 import { idleDetection, setIdleDetection } from './idle.js';
 import { NoteField } from './NoteField.js';
@@ -32,7 +33,8 @@ export function TabStatus() {
 /** Opens the panel on a narrow screen. */
 export function OwnButton() {
   const { me } = useViewer();
-  return <button class="you-open" id="you-open" popovertarget="you" aria-label={t('yourStatus')}><Avatar person={me.person} presence={usePresence(me.user)} /></button>;
+  const presence = usePresence(me.user);
+  return <button class="you-open" id="you-open" popovertarget="you"><span aria-hidden="true"><Avatar person={me.person} presence={presence} /></span>{t('yourStatus')}</button>;
 }
 
 /** When a tab of this browser last published a choice. */
@@ -52,7 +54,7 @@ function useOwnRead(user: string, version: string | undefined): { own?: Presence
 }
 
 export function OwnPanel({ onWhy }: { onWhy(): void }) {
-  const { me, privacy } = useViewer();
+  const { me, privacy, signOut } = useViewer();
   const settings = useStore(privacy);
   // Until the user agrees, the node hides their choices from them too, so they could not see what they are about to share.
   const withheld = !!settings?.optIn && !settings.agreed;
@@ -85,6 +87,7 @@ export function OwnPanel({ onWhy }: { onWhy(): void }) {
       )}
       <Plans published={useStore(published)} onChanged={reload} />
       <IdleOffer />
+      <button class="quiet you-close" onClick={() => signOut().catch(trouble)}><Icon name="leave" />{t('signOut')}</button>
     </section>
   );
 }

@@ -3,7 +3,7 @@
 import { useConnection } from '../connection.js';
 import { t } from '../language/index.js';
 import { browserZone, zoneText } from '../language/zones.js';
-import { announce } from '../ui/Notices.js';
+import { mention } from '../ui/Notices.js';
 import { useViewer } from '../viewer.js';
 
 /**
@@ -21,7 +21,7 @@ export function useEnsureZone(): () => Promise<string | undefined> {
     const timeZone = hours.timeZone || browserZone();
     await directory.setTimeZone(timeZone);
     self.set({ ...self.value, person: { ...self.value.person, timeZone } });
-    announce(t('zoneStored', { zone: zoneText(timeZone) }));
+    mention(t('zoneStored', { zone: zoneText(timeZone) }));
   };
   return async () => {
     await ensure().catch(() => {}); // leave and links work without a zone

@@ -15,7 +15,7 @@ import { Dialog } from '../ui/Dialog.js';
 import { Icon } from '../ui/Icon.js';
 import { useViewer } from '../viewer.js';
 import { isExternal } from './contacts.js';
-import { chatLink, splitLinks, telephoneLink } from './links.js';
+import { chatLink, splitLinks } from './links.js';
 import { absenceText, isFree, placeOf, seenText, statusText } from './status.js';
 
 const AGE_EVERY = 10_000; // ms between updates of the times
@@ -27,6 +27,14 @@ function localTime(now: number, zone: string | undefined): string {
   } catch {
     return '';
   }
+}
+
+function Phone({ number }: { number: string }) {
+  const link = useLoaded(async () => {
+    const { telephoneLink } = await import('./phone.js');
+    return { number, url: telephoneLink(number, new Intl.Locale(navigator.language).maximize().region) };
+  }, [number]).value;
+  return link?.number === number && link.url ? <a href={link.url}>{number}</a> : <bdi>{number}</bdi>;
 }
 
 interface Props {
@@ -46,7 +54,7 @@ export function Card({ person: given, listed, discreet, onClose, children }: Pro
   const presence = usePresence(user);
   const known = presence?.lastKnown ?? presence;
   const now = useNow(AGE_EVERY);
-  // The node does not push the entry, whose time zone names the day of a return. Entering leave may set that zone.
+  // The node does not push the entry, whose time zone names the day of a return from a calendar's leave.
   const entry = useLoaded(async () => (listed && !isExternal(user) ? directory.person(user) : undefined), [user, known?.backAt, Math.floor(now / AGE_EVERY)]).value;
   const person = entry ?? given;
   const read = useLoaded(async () => presence && { version: presence.version, ...(await schedule.times(user)) }, [presence?.version]).value;
@@ -74,7 +82,7 @@ export function Card({ person: given, listed, discreet, onClose, children }: Pro
         {(place || person.office) && <li><Icon name={place ?? 'Office'} /><bdi>{[place && t(place), person.office].filter(Boolean).join(' · ')}</bdi></li>}
         {person.mail && <li><Icon name="mail" /><a href={`mailto:${encodeURIComponent(person.mail).replace('%40', '@')}`}>{person.mail}</a></li>}
         {chat && person.mail && !discreet && <li><Icon name="chat" /><a href={chatLink(chat, person.mail)} target="_blank" rel="noopener noreferrer">{t('startChat')}</a></li>}
-        {person.phone && <li><Icon name="phone" /><a href={telephoneLink(person.phone)}>{person.phone}</a></li>}
+        {person.phone && <li><Icon name="phone" /><Phone number={person.phone} /></li>}
         {!discreet && !!entry?.groups?.length && (
           <li><Icon name="people" /><span class="links">{entry.groups.map(({ id, name }) => <a key={id} href={fragment({ team: id })} onClick={onClose}>{name}</a>)}</span></li>
         )}

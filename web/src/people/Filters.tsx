@@ -3,7 +3,7 @@
 import { locale, t } from '../language/index.js';
 import { Sign } from '../ui/Avatar.js';
 import { Icon } from '../ui/Icon.js';
-import { places, states, type Filter, type Roster, type StateName } from './roster.js';
+import { states, type Filter, type Roster, type StateName } from './roster.js';
 
 export function Filters({ roster, filter, onChange }: { roster: Roster; filter: Filter; onChange(filter: Filter): void }) {
   const number = (count: number) => <b>{roster.loading ? '–' : count.toLocaleString(locale)}</b>;
@@ -15,7 +15,12 @@ export function Filters({ roster, filter, onChange }: { roster: Roster; filter: 
           <Sign presence={{ availability: state }} />{number(roster.count(state))} {t(`are${state}`)}
         </button>
       ))}
-      {places.filter((place) => roster.countAt(place) || filter.place === place).map((place) => (
+      {(roster.count('OnLeave') > 0 || filter.state === 'OnLeave') && (
+        <button class="chip" aria-pressed={filter.state === 'OnLeave'} onClick={() => onChange({ state: filter.state === 'OnLeave' ? undefined : 'OnLeave' })}>
+          <Icon name="TimeOff" />{number(roster.count('OnLeave'))} {t('areOnLeave')}
+        </button>
+      )}
+      {(['Office', 'Remote'] as const).filter((place) => roster.countAt(place) || filter.place === place).map((place) => (
         <button key={place} class="chip" aria-pressed={filter.place === place}
           onClick={() => onChange({ ...filter, place: filter.place === place ? undefined : place })}>
           <Icon name={place} />{number(roster.countAt(place))} {t(`are${place}`)}

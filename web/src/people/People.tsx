@@ -74,6 +74,7 @@ export function People({ query, onQuery, onChoose }: { query: string; onQuery(qu
             href={fragment({ board: '', team: view.group === everybody ? undefined : view.group })}><Icon name="board" /></a>
         )}
       </div>
+      <p class="unseen" role="status">{q && current && !roster.loading && t('foundCount', { n: roster.total + more })}</p>
       <Filters roster={roster} filter={filter} onChange={setFilter} />
       <Nobody roster={roster} empty={!q && view.list === 'favourites' ? t(me.directory ? 'noFavourites' : 'noColleagues') : t(teams.length ? 'onlyTeamsFound' : 'nobody')} />
       {teams.length > 0 && (

@@ -6,6 +6,7 @@ import type { Person } from '@rollcall/sdk/directory';
 import { watchGroup, type GroupView, type GroupWindow } from '@rollcall/sdk/groups';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { useConnection, useLoaded, usePresences } from '../connection.js';
+import { isOnLeave } from './status.js';
 
 /** The states by which people are counted and filtered. */
 export const states = {
@@ -20,8 +21,11 @@ export type StateName = keyof typeof states;
 export const places = ['Office', 'Remote', 'TimeOff'] as const;
 export type Place = (typeof places)[number];
 
+/** People on leave are counted apart, whatever their state. */
+export type Count = StateName | 'OnLeave';
+
 export interface Filter {
-  state?: StateName;
+  state?: Count;
   place?: Place;
 }
 
@@ -41,7 +45,7 @@ export interface Entry {
 export interface Roster {
   /** The number of people, whatever the filter. The counts ignore it too. */
   total: number;
-  count(of: StateName): number;
+  count(of: Count): number;
   countAt(place: Place): number;
   /** The number of people who pass the filter. */
   matching: number;
@@ -75,6 +79,8 @@ function useHidden(): boolean {
 
 const RETRY_AFTER = 10_000; // ms until a watch that the node has ended is tried again; its group or directory may be back
 
+const passing = (state: Count) => (state === 'OnLeave' ? { onLeave: true } : { availability: states[state], onLeave: false });
+
 type Among = Pick<GroupWindow, 'availability' | 'orOnLeave'>;
 
 /** `among` selects the members while the filter has no state. */
@@ -83,7 +89,7 @@ export function useGroupRoster(group: string | undefined, filter: Filter, range:
   const [latest, setLatest] = useState<{ group: string; view: GroupView }>();
   const watch = useRef<ReturnType<typeof watchGroup>>(undefined);
   const wanted = useMemo(
-    () => ({ ...range, ...(filter.state ? { availability: states[filter.state] } : among), location: filter.place && [filter.place] }),
+    () => ({ ...range, ...(filter.state ? passing(filter.state) : among), location: filter.place && [filter.place] }),
     [range.offset, range.size, filter.state, filter.place, among],
   );
   useLayoutEffect(() => watch.current?.show(wanted), [wanted]);
@@ -107,7 +113,9 @@ export function useGroupRoster(group: string | undefined, filter: Filter, range:
   const pending = (state: StateName) => (state === 'PresenceUnknown' && view?.pending) || 0;
   return {
     total: view?.total ?? 0,
-    count: (state) => states[state].reduce((sum, availability) => sum + (view?.counts[availability] ?? 0), 0) - pending(state),
+    count: (state) => state === 'OnLeave'
+      ? Object.values(view?.onLeave ?? {}).reduce((sum, n) => sum + n, 0)
+      : states[state].reduce((sum, availability) => sum + (view?.counts[availability] ?? 0) - (view?.onLeave?.[availability] ?? 0), 0) - pending(state),
     countAt: (place) => view?.locations[place] ?? 0,
     matching: view?.matching ?? 0,
     at(index) {
@@ -161,7 +169,9 @@ export function useListedRoster(people: Person[] | undefined, filter: Filter): R
   const presences = usePresences(people?.map(({ user }) => user) ?? []);
   const all = people?.map((person, i) => ({ person, presence: presences[i] })) ?? [];
   const known = ({ presence }: Entry) => presence?.lastKnown ?? presence;
-  const has = (entry: Entry, state: StateName) => states[state].some((availability) => availability === known(entry)?.availability);
+  const has = (entry: Entry, state: Count) => state === 'OnLeave'
+    ? isOnLeave(known(entry))
+    : !isOnLeave(known(entry)) && states[state].some((availability) => availability === known(entry)?.availability);
   const isAt = (entry: Entry, place: Place) => known(entry)?.location?.type === place;
   const matching = all.filter((entry) => (!filter.state || has(entry, filter.state)) && (!filter.place || isAt(entry, filter.place)));
   return {

@@ -27,9 +27,9 @@ function dayText(day: number): string {
   return new Date(day).toLocaleDateString(locale, { timeZone: 'UTC', weekday: 'short', day: 'numeric', month: 'short', year });
 }
 
-/** Formats a moment, without its time if that is midnight. */
-export function dayOrTime(moment: string, timeZone?: string): string {
-  const day = dayAt(moment, timeZone);
+/** Formats a moment, without its time if that is midnight. `known` is the day that begins then, if the node has it. */
+export function dayOrTime(moment: string, timeZone?: string, known?: string): string {
+  const day = known ? Date.parse(known) : dayAt(moment, timeZone);
   return day ? dayText(day) : when(moment);
 }
 
@@ -37,8 +37,8 @@ export function dayOrTime(moment: string, timeZone?: string): string {
  * Says when an absence ends. A day is the person's, and a time of day is the viewer's. Few people return on a weekend, so
  * whole days that end before one are named by the last.
  */
-export function returnText(backAt: string, timeZone?: string): string {
-  const day = dayAt(backAt, timeZone);
+export function returnText(backAt: string, timeZone?: string, backOn?: string): string {
+  const day = backOn ? Date.parse(backOn) : dayAt(backAt, timeZone);
   if (!day) {
     const moment = Date.parse(backAt);
     const [wall, ahead] = [wallTime(moment, timeZone), moment - Date.now()];
@@ -53,8 +53,8 @@ export function returnText(backAt: string, timeZone?: string): string {
  * Says until when a person is out of office or outside their working hours. `short` is for rows.
  * `timeZone` is that of their directory entry, the only one that rows know too.
  */
-export function absenceText({ availability, outOfOffice, outsideWorkingHours, backAt }: Shown, timeZone?: string, short = false): string {
-  if (outOfOffice) return backAt ? returnText(backAt, timeZone) : '';
+export function absenceText({ availability, outOfOffice, outsideWorkingHours, backAt, backOn }: Shown, timeZone?: string, short = false): string {
+  if (outOfOffice) return backAt ? returnText(backAt, timeZone, backOn) : '';
   if (!outsideWorkingHours) return '';
   if (short && availability !== 'Offline') return t('outsideHours'); // "Back" would say that they are absent
   return backAt ? t(short ? 'backAt' : 'outsideHoursUntil', { time: when(backAt) }) : t('outsideHours');
@@ -64,6 +64,8 @@ export function placeOf(presence: Shown | undefined): Place | undefined {
   const type = presence?.location?.type;
   return type === 'Unspecified' ? undefined : type;
 }
+
+export const isOnLeave = (presence: Shown | undefined): boolean => !!presence?.outOfOffice || placeOf(presence) === 'TimeOff';
 
 /** Reports whether a person is at their device and has nothing on. */
 export const isFree = ({ availability, outOfOffice }: Presence): boolean => availability === 'Available' && !outOfOffice;

@@ -16,6 +16,12 @@ const BANNER_INTERVAL = 15 * 60_000; // ms
 
 /** The codes of the problems that a link's owner can mend. */
 const REMEDIES = ['link_gone', 'link_not_calendar', 'link_not_allowed', 'outlook_refuses'] as const;
+/** For each subject, the texts for a person who is not read, for one who is read in part, and for a connector that is down. */
+const TROUBLES = {
+  calendar: ['calendarUnread', 'readInPart', 'calendarsDown'],
+  phone: ['phoneUnread', 'callsNotShown', 'phonesDown'],
+  teams: ['teamsUnread', 'teamsUnread', 'teamsDown'],
+} as const;
 const PROGRAMS = ['Google', 'Outlook', 'Nextcloud', 'iCloud'] as const;
 
 interface Link {
@@ -57,18 +63,17 @@ async function readConnectors(api: ReturnType<typeof useConnection>['client']['a
 
 /**
  * Returns a sentence about what keeps a connector from reading one of the user's links or, without `link`, the user's
- * calendar or phone. It returns '' if nothing does.
+ * calendar, phone or status in Teams. It returns '' if nothing does.
  */
 function complaint({ subject, state, since, problems }: Connector, link?: Link): string {
-  const phone = subject === 'phone';
+  const [unread, partial, down] = subject === 'phone' || subject === 'teams' ? TROUBLES[subject] : TROUBLES.calendar;
   const problem = problems.find((p) => p.link === link?.id) ?? problems.find((p) => !p.link);
   const remedy = problem && remedyOf(problem);
   if (remedy) return t(`remedy_${remedy}`);
   if (problem && !(problem.partial && state !== 'ok')) {
-    const [unread, partial] = phone ? ['phoneUnread', 'callsNotShown'] as const : ['calendarUnread', 'readInPart'] as const;
     return t(problem.partial ? partial : problem.link ? 'linkUnread' : unread, { time: when(problem.since), reason: problem.text });
   }
-  return state === 'ok' ? '' : t(phone ? 'phonesDown' : 'calendarsDown', { time: when(since ?? Date.now()) });
+  return state === 'ok' ? '' : t(down, { time: when(since ?? Date.now()) });
 }
 
 /**
@@ -145,6 +150,7 @@ export function Calendars() {
     <section id="calendars">
       <h3>{t('calendars')}</h3>
       <p class="muted small">{error ? t('failed', { reason: error.message }) : t('calendarsHint')}</p>
+      {connectors.some((c) => c.subject === 'teams' && c.state !== 'stopped') && <p class="hint small">{t('teamsRead')}</p>}
       {value && !reader && <p class="hint small">{t('noLinkReader')}</p>}
       <div role="status">{complaints(connectors).map((text) => <p key={text} class="trouble complaint small">{text}</p>)}</div>
       <ul class="items">

@@ -1,7 +1,7 @@
 // Errors and news at the foot of the page, above dialogs too.
 
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { t } from '../language/index.js';
+import { t, type TextName } from '../language/index.js';
 import { when } from '../language/time.js';
 import { Store, useStore } from '../store.js';
 import { Icon } from './Icon.js';
@@ -30,11 +30,26 @@ export function announce(text: string): (replacement: string) => void {
   };
 }
 
+const causes: Record<string, TextName | undefined> = {
+  rate_limited: 'causeRate', forbidden: 'causeRights', bad_note: 'causeNote', bad_duration: 'causeTime',
+  overloaded: 'causeBusy', timeout: 'causeBusy', moved: 'causeBusy', closing: 'causeBusy',
+};
+
+/** Returns the cause of an error in the page's language. One without a code is the page's own. */
+export const reasonOf = ({ code, message }: { code?: string; message: string }): string => (code ? t(causes[code] ?? 'causeOther', { detail: message }) : message);
+
+/** Shows news for a while. */
+export function mention(text: string): void {
+  const notice = { text };
+  add(notice);
+  setTimeout(dismiss, ERROR_TIME, notice);
+}
+
 /** Shows an error for a while. That of an unanswered change stays, because it comes when the user may have looked away. */
 export function trouble({ code, message, retryAfterMs = 0 }: { code?: string; message: string; retryAfterMs?: number }): void {
   if (code === 'no_answer') return add({ text: t('changeLost'), error: true });
   const again = retryAfterMs > 60_000 ? ` ${t('tryAgainAt', { time: when(Date.now() + retryAfterMs) })}` : '';
-  const notice = { text: t('failed', { reason: message }) + again, error: true };
+  const notice = { text: t('failed', { reason: reasonOf({ code, message }) }) + again, error: true };
   add(notice);
   setTimeout(dismiss, ERROR_TIME, notice);
 }

@@ -193,6 +193,12 @@ func (p *Publish) parseLeave(now time.Time) (l client.Leave, err error) {
 	if l.Start, l.End, err = parsePeriod(first, cmp.Or(last, first), now); err != nil {
 		return l, fmt.Errorf("--leave %q: %w; write the first and the last day, as 2030-07-01,2030-07-14", p.Leave, err)
 	}
+	if _, wholeDay, _ := entryTime(first, now); wholeDay {
+		l.FirstDay = presence.DateOf(l.Start)
+	}
+	if day, wholeDay, _ := entryTime(cmp.Or(last, first), now); wholeDay {
+		l.LastDay = presence.DateOf(day)
+	}
 	if !p.keyGiven {
 		l.Key = l.Start.Format(time.DateOnly)
 	}
@@ -414,6 +420,9 @@ func describe(s client.Source) string {
 	case client.Calendar:
 		return strings.TrimSpace("calendar "+s.Key) + ": " + display.Quantity(len(s.Entries), "event")
 	case client.Leave:
+		if s.FirstDay != 0 && s.LastDay != 0 {
+			return fmt.Sprintf("leave %s: from %v through %v", s.Key, s.FirstDay, s.LastDay)
+		}
 		const layout = "2006-01-02 15:04"
 		return "leave " + s.Key + ": from " + s.Start.Format(layout) + " until " + s.End.Format(layout)
 	case client.Location:

@@ -30,6 +30,7 @@ type DirectoryImport struct {
 	Column           []string `sep:"none" placeholder:"FIELD=HEADER" help:"Take a field from this column; FIELD= leaves it out. Fields: id, displayName, givenName, familyName, mail, addresses, userName, title, department, phone, mobile, office, timeZone, active, inactive, employment, expires, groups."`
 	Groups           string   `default:"auto" enum:"auto,column,departments,both,none" help:"What makes groups: column, departments, both or none. auto takes a column Groups or Teams, but not memberOf, and else departments."`
 	SkipUnnamed      bool     `help:"Leave out the rows whose user column is empty, such as service accounts, instead of refusing the file."`
+	Skip             []string `sep:"none" placeholder:"HEADER=VALUE" help:"Leave out the rows with this value, such as userType=Guest. An asterisk stands for any text."`
 	RemoveMissing    *int     `placeholder:"N" help:"Remove the people from earlier files who are not in this one, and keep them signed out. If there are more than N, the import stops."`
 
 	Encoding        *string `placeholder:"NAME" help:"The encoding of a file that is not Unicode, such as windows-1250, shift_jis, macintosh or cp850. Default: Windows-1252, if the text fits it."`
@@ -50,8 +51,8 @@ func (c *DirectoryImport) Run(ctx context.Context, out io.Writer) error {
 		p["removeMissing"] = new(strconv.Itoa(*c.RemoveMissing))
 	}
 	path := c.Path("directory/import", p)
-	if len(c.Column) > 0 {
-		path += "&" + url.Values{"column": c.Column}.Encode()
+	if len(c.Column)+len(c.Skip) > 0 {
+		path += "&" + url.Values{"column": c.Column, "skip": c.Skip}.Encode()
 	}
 	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
 	defer cancel()
@@ -124,7 +125,7 @@ func drawImport(w io.Writer, r *admin.ImportReport) {
 	}{
 		{"Deactivated and signed out", r.Deactivated},
 		{"Left as they are, because SCIM or LDAP provides them", r.Managed},
-		{"Rows left out, because they name no person", r.Skipped},
+		{"Rows left out, because they name no person or match --skip", r.Skipped},
 	} {
 		if note.count > 0 {
 			display.Line(w, "%s: %d.", note.text, note.count)

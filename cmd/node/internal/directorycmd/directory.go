@@ -97,6 +97,9 @@ func drawDirectory(w io.Writer, r *admin.DirectoryReport) {
 	for _, s := range r.Sources {
 		display.Row(w, s.Source, strconv.Itoa(s.People), strconv.Itoa(s.Groups))
 	}
+	if r.Unmatched.Twice.Count > 0 {
+		display.Line(w, "! Listed by SCIM or LDAP, and under another id by a file: %s. Only one of the ids is in their tokens.", r.Unmatched.Twice.String())
+	}
 	if r.Unmatched.Total == 0 {
 		return
 	}
@@ -126,7 +129,7 @@ func (c *DirectoryShow) Run(ctx context.Context, out io.Writer) error {
 func drawPerson(w io.Writer, p *admin.PersonReport) {
 	yesOrNo := map[bool]string{true: "yes", false: "no"}
 	for _, row := range [][]string{
-		{"Name", p.Name}, {"Id", display.ShortUser(p.User)}, {"Active", yesOrNo[p.Active]}, {"Source", p.Source},
+		{"Name", p.Name}, {"Id", display.ShortUser(p.User)}, {"Active", yesOrNo[p.Active]}, {"Leaving date", p.Expires}, {"Source", p.Source},
 		{"Given name", p.GivenName}, {"Family name", p.FamilyName}, {"Mail", p.Mail}, {"Other addresses", strings.Join(p.Addresses, "; ")},
 		{"User name", p.UserName}, {"External id", p.ExternalID}, {"Title", p.Title}, {"Department", p.Department}, {"Phone", p.Phone},
 		{"Office", p.Office}, {"Time zone", p.TimeZone}, {"Photo", yesOrNo[p.HasPhoto]}, {"Groups", strings.Join(p.Groups, "; ")},

@@ -381,6 +381,53 @@ paths:
       responses:
         "200": {description: The people., content: {application/json: {schema: {$ref: "#/components/schemas/SearchReport"}}}}
         default: *error
+  /admin/v1/directory/list:
+    get:
+      operationId: listDirectory
+      summary: List a tenant's people by name, including deactivated ones.
+      <<: *admin
+      parameters:
+        - {name: text, in: query, description: A search., schema: *string}
+        - {name: cursor, in: query, description: The value of next in the page before., schema: *string}
+        - {name: limit, in: query, description: The default is 100., schema: {type: integer, minimum: 1, maximum: 1000}}
+        - *tenant
+      responses:
+        "200": {description: One page., content: {application/json: {schema: {$ref: "#/components/schemas/PeopleReport"}}}}
+        default: *error
+  /admin/v1/leave:
+    get:
+      operationId: listEnteredLeave
+      summary: List the leave that operators have entered for a user.
+      <<: *admin
+      parameters:
+        - &absentUser {name: user, in: query, required: true, description: The user., schema: *string}
+        - *tenant
+      responses: &enteredLeave
+        "200":
+          description: What operators have entered, and has not ended.
+          content: {application/json: {schema: {type: object, required: [leave], properties: {leave: {type: array, items: {$ref: "#/components/schemas/Leave"}}}}}}
+        default: *error
+    put:
+      operationId: enterLeave
+      summary: Enter leave for a user, in place of an operator's with the same first day.
+      <<: *admin
+      parameters: [*absentUser, *tenant]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The fields of the source leave.
+              required: [firstDay, lastDay]
+              properties: {firstDay: *string, lastDay: *string, start: *string, end: *string, note: *string}
+      responses: *enteredLeave
+    delete:
+      operationId: cancelEnteredLeave
+      summary: Cancel leave that an operator has entered.
+      <<: *admin
+      parameters: [*absentUser, {name: firstDay, in: query, required: true, description: Its first day., schema: *string}, *tenant]
+      responses: *enteredLeave
   /admin/v1/directory/people:
     get:
       operationId: showDirectoryPerson
@@ -417,6 +464,7 @@ paths:
         - {name: column, in: query, description: FIELD=HEADER. An empty header leaves the field out., schema: {type: array, items: *string}}
         - {name: groups, in: query, schema: {type: string, enum: [auto, column, departments, both, none]}}
         - {name: onlyGroup, in: query, description: "Make teams of only these groups. Later imports keep to them, unless they have groups or onlyGroup.", schema: {type: array, items: *string}}
+        - {name: skip, in: query, description: "HEADER=VALUE leaves out the rows with that value. It may be repeated, and an asterisk stands for any text.", schema: {type: array, items: *string}}
         - {name: skipUnnamed, in: query, description: Leave out the rows whose user column is empty., schema: *boolean}
         - {name: removeMissing, in: query, description: "Remove the people from earlier files who are missing and keep them signed out, or refuse the file if there are more than this.", schema: *positive}
         - {name: encoding, in: query, description: "The encoding of a file that is not Unicode, such as windows-1250.", schema: *string}

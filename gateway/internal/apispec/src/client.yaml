@@ -131,6 +131,7 @@ paths:
         - {name: offset, in: query, description: "For each group, as in the frame watchGroup.", schema: {type: integer, minimum: 0}}
         - {name: size, in: query, description: "For each group, as in the frame watchGroup.", schema: {type: integer, minimum: 0, maximum: 200}}
         - {name: availabilities, in: query, description: "For each group, as in the frame watchGroup.", schema: *names}
+        - {name: onLeave, in: query, description: "For each group, as in the frame watchGroup.", schema: {type: boolean}}
         - {name: orOnLeave, in: query, description: "For each group, as in the frame watchGroup.", schema: {type: boolean}}
         - {name: locations, in: query, description: "For each group, as in the frame watchGroup.", schema: *names}
         - *client

@@ -92,6 +92,10 @@ components:
         mail: *string
         timeZone: *string
         url: {type: string, description: A secret.}
+        account:
+          type: object
+          description: The person's other mail addresses, under which they may have declined an invitation.
+          properties: {login: *string, addresses: {type: array, items: *string}}
         added: {type: string, format: date-time, description: Changes if the link is removed and added again. Publish its calendar again then.}
     ConnectorReport:
       type: object
@@ -100,7 +104,7 @@ components:
         process: {type: string, description: Tells apart the processes that run the same connector.}
         started: *time
         type: *string
-        subject: &subject {type: string, description: "What the connector reads: calendar or phone."}
+        subject: &subject {type: string, description: "What the connector reads: calendar, phone or teams."}
         links: &links {type: boolean, description: The connector reads the links that people add.}
         people: &people {type: integer, description: The number of people whom the connector covers.}
         stopped: {type: boolean, description: The process shuts down.}

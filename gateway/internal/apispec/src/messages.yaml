@@ -48,6 +48,7 @@ components:
         forced: {$ref: "#/components/schemas/Forced"}
         outsideWorkingHours: {type: boolean, description: The user has working hours and the time is outside them.}
         backAt: {<<: *time, description: When out of office ends or work begins.}
+        backOn: {type: string, format: date, description: "The user's day that begins at backAt, after leave in whole days."}
         since: {<<: *time, description: In a read with times only. When the status began.}
         freeAt: {<<: *time, description: In a read with times only. When the running chain of meetings ends.}
         locationUntil: {<<: *time, description: In the user's own read with times only. When the manual location ends.}
@@ -127,7 +128,7 @@ components:
         withoutDevice: {type: boolean, description: The status needs no session.}
         note: {type: string}
     PlanList: {type: object, required: [plans], properties: {plans: {type: array, items: {$ref: "#/components/schemas/Plan"}}}}
-    Leave: {type: object, required: [key, start, end], properties: {key: {type: string}, start: *time, end: *time, note: {type: string}}}
+    Leave: {type: object, required: [key, start, end], properties: {key: {type: string}, start: *time, end: *time, firstDay: {type: string, format: date}, lastDay: {type: string, format: date}, note: {type: string}}}
     LeaveList: {type: object, required: [leave], properties: {leave: {type: array, items: {$ref: "#/components/schemas/Leave"}}}}
     WorkingHours:
       type: object
@@ -199,7 +200,7 @@ components:
           availability: {$ref: "#/components/schemas/PublishedAvailability", description: "Required for client, app and preferred, unless clear is set."}
           activity: {$ref: "#/components/schemas/PublishedActivity", description: The default is the activity with the name of the availability.}
           duration: {type: string, description: "ISO 8601, such as PT30M. For app, preferred, note, call and location."}
-          idleMs: {<<: *long, description: For client. The time since the device was last used.}
+          idleMs: {<<: *long, description: For client and app. The time since the device was last used.}
           note: {type: string, description: For note and leave. Up to 280 characters. An empty text removes the note.}
           pinned: {type: boolean, description: For note.}
           showEnd: {type: boolean, description: For preferred. Viewers get the end as freeAt.}
@@ -207,6 +208,8 @@ components:
           endsWithDay: {type: boolean, description: For location. It ends with the user's day.}
           start: {<<: *time, description: For leave. The default is now.}
           end: {<<: *time, description: For leave.}
+          firstDay: {type: string, format: date, description: "For leave in whole days, in place of start. That counts only if the directory has no time zone for the user."}
+          lastDay: {type: string, format: date, description: "For leave in whole days, in place of end, likewise."}
           entries: {type: array, maxItems: 256, items: {$ref: "#/components/schemas/CalendarEntry"}, description: For calendar and keyedCalendar. Replaces all entries of the calendar with that key.}
           parties: {type: integer, minimum: 0, maximum: 10000, description: For call.}
           presenting: {type: boolean, description: For call.}
@@ -323,6 +326,7 @@ components:
         availabilities: {<<: *strings, description: Only members with one of these availabilities are in the window.}
         locations: {<<: *strings, description: Only members with one of these types of work location are in the window.}
         orOnLeave: {type: boolean, description: Members who are out of office or have time off pass the filter availabilities. Release 0.3.0 ignores it.}
+        onLeave: {type: boolean, description: "Only the members who are out of office or have time off are in the window, or with false only the others. Release 1.0.0 ignores it."}
     UnwatchGroupFrame:
       type: object
       required: [type, watch]
@@ -405,6 +409,7 @@ components:
         total: {type: integer, description: The number of members.}
         counts: {type: object, additionalProperties: {type: integer}, description: All members by availability.}
         locations: {type: object, additionalProperties: {type: integer}, description: All members by type of work location.}
+        onLeave: {type: object, additionalProperties: {type: integer}, description: Those of counts who are out of office or have time off. It has only the numbers above 0.}
         matching: {type: integer, description: The number of members that pass the filters.}
         offset: *windowOffset
         pending: {type: integer, description: The number of members whose state is not known yet. They count as PresenceUnknown.}

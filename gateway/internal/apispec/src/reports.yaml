@@ -477,6 +477,7 @@ components:
           required: [total, people]
           properties:
             total: *int
+            twice: {<<: *mentions, description: "People whom SCIM or LDAP lists, and a file under another id. Missing if there are none."}
             people:
               type: array
               items:
@@ -488,7 +489,12 @@ components:
       required: [user, name, active, hasPhoto, source, groups]
       properties: {user: *string, name: *string, givenName: *string, familyName: *string, mail: *string, addresses: *strings, userName: *string,
         title: *string, department: *string, phone: *string, office: *string, timeZone: *string, active: *bool, hasPhoto: *bool, source: *string,
-        externalId: *string, groups: *strings}
+        externalId: *string, groups: *strings, expires: {type: string, description: The leaving date.},
+        revoked: {type: boolean, description: An operator has revoked all the person's tokens.}, own: {<<: *strings, description: The fields whose value the person has set.}}
+    PeopleReport:
+      type: object
+      required: [total, people]
+      properties: {total: *int, people: {type: array, items: {$ref: "#/components/schemas/PersonReport"}}, next: {type: string, description: The cursor of the next page.}}
     SearchReport:
       type: object
       required: [total, people]

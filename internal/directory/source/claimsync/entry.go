@@ -79,6 +79,9 @@ func changedEntries(s *directory.Snapshot, list []signIn) (changed []directory.P
 			continue
 		}
 		p := in.applyTo(old, func(name string) bool { return userNameTaken(s, changed, in.user, name) })
+		if !known && s.HasLeft(&p, in.name) {
+			p.Inactive = true
+		}
 		switch same := reflect.DeepEqual(p, old); {
 		case same && (known || !anyListed(s)):
 			// The token adds no data. An unknown user is still stored once people have been imported, but only so that

@@ -13,6 +13,8 @@ const maxStrangers = 100
 type Report struct {
 	Total  int        `json:"total"`
 	People []Stranger `json:"people"` // the first 100 by name
+
+	Twice directory.Mentions `json:"twice,omitzero"` // people whom SCIM or LDAP lists, and a file under another id
 }
 
 // Stranger is a person who has signed in under an id that no listed source (CSV, SCIM or LDAP) has. The suggested match
@@ -42,6 +44,15 @@ func Unmatched(s *directory.Snapshot) Report {
 			one.Probably, one.ProbablyName, one.ProbablySource, one.Why = meant.User.MRI, meant.Name(), meant.Source.String(), why
 		}
 		report.People = append(report.People, one)
+	}
+	if c := s.Counts(); c.BySource[directory.CSV] > 0 && c.Listed() > c.BySource[directory.CSV] {
+		fromFile := func(p directory.Person) bool { return p.Source == directory.CSV && !p.Inactive }
+		_, _ = s.People(directory.Query{Inactive: true, Match: func(p directory.Person) bool { // it cannot fail either
+			if p.Source > directory.CSV && slices.ContainsFunc(s.Twins(&p), fromFile) {
+				report.Twice.Add(&p)
+			}
+			return false
+		}})
 	}
 	return report
 }

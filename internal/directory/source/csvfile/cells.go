@@ -11,18 +11,30 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"rollcall/internal/base/pasted"
 	"rollcall/internal/directory"
 	"rollcall/presence"
 )
 
 // trim removes white space and invisible characters from both ends.
 func trim(cell string) string {
-	return strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r == '\ufeff' || r == '\u200b' })
+	return strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r >= utf8.RuneSelf && pasted.Line(string(r)) == "" })
 }
 
 // placeholders are texts that count as an empty cell. PowerShell's Export-Csv writes the last two in place of a list.
 var placeholders = []string{
 	"-", "NULL", `\N`, "N/A", "n/a", "#N/A", "#NV", "Microsoft.ActiveDirectory.Management.ADPropertyValueCollection", "System.Object[]",
+}
+
+// spreadsheetError matches what a spreadsheet shows in place of a formula's result.
+var spreadsheetError = regexp.MustCompile(`^(#(REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!|ERROR!|BEZUG!|WERT!|ZAHL!|ÜBERLAUF!|##+)|(Err|Fehler):\d{3})$`)
+
+// checkNoError refuses a spreadsheet's error value.
+func checkNoError(value string) error {
+	if value != "" && strings.ContainsAny(value[:1], "#EF") && spreadsheetError.MatchString(value) {
+		return fmt.Errorf("%.32s is a spreadsheet's error: mend the cell", value)
+	}
+	return nil
 }
 
 // plain returns the text that a cell stands for.
@@ -155,9 +167,10 @@ func firstOf(value string) string {
 }
 
 var (
-	yesWords      = strings.Fields("true yes y 1 x wahr ja j")
-	noWords       = strings.Fields("false no n 0 falsch nein")
-	activeWords   = strings.Fields("active enabled aktiv aktiviert employed provisioned recovery password_expired pending_user_action password_reset")
+	yesWords    = strings.Fields("true yes y 1 x wahr ja j")
+	noWords     = strings.Fields("false no n 0 falsch nein")
+	activeWords = strings.Fields("active enabled aktiv aktiviert employed provisioned recovery password_expired pending_user_action password_reset " +
+		"member admin owner primary_owner") // the last are Slack's
 	inactiveWords = strings.Fields("inactive disabled suspended archived blocked deactivated deprovisioned deleted expired " +
 		"terminated resigned retired dismissed separated offboarded deceased left leaver former former_employee ex_employee " +
 		"inaktiv deaktiviert gesperrt archiviert ausgeschieden ausgetreten entlassen verstorben ehemalig")

@@ -40,7 +40,9 @@ type Import struct {
 	teamless int                // active people who lose their last group
 	stillIn  directory.Mentions // people whom the file deactivates in vain, because SCIM or LDAP provides them
 
+	undated       directory.Mentions // likewise for a leaving date
 	addedInactive directory.Mentions
+	expired       directory.Mentions // people whom the file would let in after their leaving date
 }
 
 // roster collects the changes to one group.
@@ -67,17 +69,15 @@ func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 	m.Warnings = append(m.Warnings, m.groupWarnings()...)
 	m.Change.Fields, m.Change.Renames = f.columns.stated(), f.renames(s)
 	for i := range f.rows {
-		m.addRow(&f.rows[i])
+		if err := m.addRow(&f.rows[i]); err != nil {
+			return nil, err
+		}
 	}
+	m.addUnwanted()
 	if m.addUnnamed(); len(m.present) == 0 {
 		return nil, errors.New("the file has a header but no people")
 	}
-	if m.stillIn.Count > 0 {
-		m.Warnings = append(m.Warnings, fmt.Sprintf("Not deactivated, because SCIM or LDAP provides them: %s. Deactivate them there.", m.stillIn))
-	}
-	if m.addedInactive.Count > 0 {
-		m.Warnings = append(m.Warnings, fmt.Sprintf("Added as inactive, so neither shown nor let in: %s.", m.addedInactive))
-	}
+	m.warnOfStates()
 	active := 0
 	var stored directory.Person // one variable for all, because the pointer to it escapes
 	missing, err := s.People(directory.Query{Source: directory.CSV, Inactive: true, Match: func(p directory.Person) bool {
@@ -108,27 +108,52 @@ func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 	return m, m.addGroups()
 }
 
-func (m *Import) addRow(one *row) {
-	p := one.person
-	p.SourceID = sourceID(one)
-	m.before.Respell(&p, one.name)
+func (m *Import) warnOfStates() {
+	for _, w := range []struct {
+		people directory.Mentions
+		format string
+	}{
+		{m.stillIn, "Not deactivated, because SCIM or LDAP provides them: %s. Deactivate them there."},
+		{m.undated, "The leaving date has no effect, because SCIM or LDAP provides them: %s. Deactivate them there on that day."},
+		{m.addedInactive, "Added as inactive, so neither shown nor let in: %s."},
+		{m.expired, "Not let in, because their leaving date has come: %s. Change or remove it in a column Leaving date."},
+	} {
+		if w.people.Count > 0 {
+			m.Warnings = append(m.Warnings, fmt.Sprintf(w.format, w.people))
+		}
+	}
+}
+
+func (m *Import) addRow(one *row) error {
+	p, former, err := m.file.identify(m.before, one)
+	if err != nil {
+		return err
+	}
 	old, exists := m.before.Person(p.User)
 	hasLeft := one.managed && old.Inactive && !old.Source.Listed() // since the export
 	if exists && old.Source.Listed() && old.Source != directory.CSV || hasLeft {
 		if m.Managed++; p.Inactive && !old.Inactive {
 			m.stillIn.Add(&old)
+		} else if p.Expires != 0 && !old.Inactive {
+			m.undated.Add(&old)
 		}
 		// p.User may come from another letter case of the row's address. Mark the row's own spelling as present too,
 		// because an earlier file may have created an entry for it.
 		m.present[one.person.User] = true
-		return
+		return nil
+	}
+	if former.User.Valid() {
+		if old.Source.Listed() {
+			return m.file.columns.errorAt(one.number, m.file.columns.claim, fmt.Errorf("%.64q has this value already", old.Name()))
+		}
+		m.Change.Renames[p.User] = former.User
 	}
 	if !one.stated {
-		p.Inactive, p.ActiveUnknown = m.before.WasInactive(&p), true
+		p.Inactive, p.ActiveUnknown = m.before.WasInactive(&p) || former.Inactive, true
 	}
 	if old.Source == directory.Claims && m.file.IsExport() && m.isUnedited(one, p, &old) {
 		m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
-		return
+		return nil
 	}
 	if former, ok := m.before.BySourceID(directory.CSV, p.SourceID); ok && old.Source != directory.CSV {
 		// An earlier file listed the same person under a different user id. Treat that entry as the old one, because
@@ -137,9 +162,19 @@ func (m *Import) addRow(one *row) {
 	} else if former, ok := m.Change.Renames[p.User]; ok {
 		old, exists = m.before.Person(former)
 	}
+	m.replace(one, p, &old, exists)
+	return nil
+}
+
+// replace adds the person of a row to the change, in place of old if that exists.
+func (m *Import) replace(one *row, p directory.Person, old *directory.Person, exists bool) {
 	if exists {
-		m.file.columns.keepOthers(&p, &old)
-		m.present[old.User] = true
+		m.file.columns.keepOthers(&p, old)
+		one.keepUnreadable(&p, old)
+		if m.present[old.User] = true; !p.Inactive && p.HasExpired(m.file.options.Now) {
+			p.Inactive = true
+			m.expired.Add(&p)
+		}
 		if p.Inactive && !old.Inactive {
 			m.Deactivated++
 		}
@@ -147,17 +182,35 @@ func (m *Import) addRow(one *row) {
 		m.addedInactive.Add(&p)
 	}
 	if old.Source == directory.CSV {
-		m.losses.Replace(&p, &old)
+		m.losses.Replace(&p, old)
 	}
 	if p.Inactive && !one.stated {
 		m.KeptOut.Add(&p)
 	}
 	m.present[p.User] = true
 	m.Change.People, m.numbers = append(m.Change.People, p), append(m.numbers, one.number)
-	if c := m.file.columns; c.groupsByColumn || c.groupsByDept {
-		current := m.before.GroupIDsOf(old.User)
-		if m.setGroups(p.User, current, one.groups); !p.Inactive && len(one.groups) == 0 && slices.ContainsFunc(current, m.isFromFile) {
-			m.teamless++
+	c, groups := m.file.columns, one.groups
+	if !c.groupsByColumn && !c.groupsByDept || c.groupsByColumn && one.lacks(fieldGroups) || c.groupsByDept && one.lacks(fieldDepartment) {
+		return
+	}
+	if m.file.IsExport() && c.groupsByColumn {
+		groups = followDepartment(groups, &p, old)
+	}
+	current := m.before.GroupIDsOf(old.User)
+	if m.setGroups(p.User, current, groups); !p.Inactive && len(groups) == 0 && slices.ContainsFunc(current, m.isFromFile) {
+		m.teamless++
+	}
+}
+
+// lacks reports whether the cell of a field has an error value.
+func (one *row) lacks(name string) bool {
+	return slices.ContainsFunc(one.unreadable, func(f field) bool { return f.name == name })
+}
+
+func (one *row) keepUnreadable(p, old *directory.Person) {
+	for _, f := range one.unreadable {
+		if f.text != nil && *f.text(p) == "" {
+			*f.text(p) = *f.text(old)
 		}
 	}
 }
@@ -185,7 +238,10 @@ func sourceID(one *row) string {
 // stated returns the fields for which the file has columns, as Change.Fields names them.
 func (c *columns) stated() (names []string) {
 	other := map[string]string{
-		fieldID: "externalId", fieldMobile: fieldPhone, fieldInactive: fieldActive, fieldEmployment: fieldActive, fieldExpires: fieldActive,
+		fieldID: "externalId", fieldMobile: fieldPhone, fieldInactive: fieldActive, fieldEmployment: fieldActive,
+	}
+	if c.has(fieldExpires) {
+		names = append(names, fieldActive)
 	}
 	for _, f := range fields {
 		if c.has(f.name) && f.name != fieldGroups || f.name == fieldMail && c.proxyIsMail {
@@ -208,6 +264,9 @@ func (c *columns) keepOthers(p, old *directory.Person) {
 		default:
 			*f.text(p) = *f.text(old)
 		}
+	}
+	if !c.has(fieldExpires) {
+		p.Expires = old.Expires
 	}
 	if !c.has(fieldAddresses) {
 		p.Addresses = old.Addresses

@@ -66,7 +66,7 @@ var fields = []field{
 	{fieldActive, "active accountenabled enabled aktiv aktiviert kontoaktiviert useraccountcontrol accountstatus status oktauserstatus userstatus", nil},
 	{fieldInactive, "inactive disabled suspended blocked blockcredential inaktiv deaktiviert gesperrt", nil},
 	{fieldEmployment, "employmentstatus employeestatus workerstatus mitarbeiterstatus beschaftigungsstatus", nil},
-	{fieldExpires, "accountexpires shadowexpire", nil},
+	{fieldExpires, "leavingdate accountexpires accountexpirationdate shadowexpire employeeleavedatetime terminationdate exitdate austrittsdatum austritt", nil},
 	{fieldGroups, "groups group teams gruppen gruppe memberof mitgliedvon", nil},
 }
 
@@ -85,6 +85,7 @@ const (
 	headerUser       = "user"               // the display name in Okta's reports, and elsewhere often a login name
 	headerRowNumber  = "id"                 // often only numbers the rows
 	headerShadow     = "shadowexpire"
+	headerSlack      = "billingactive" // only Slack has it, whose display name is a nickname
 )
 
 // remark matches what exports add to a header, such as [Required].
@@ -126,9 +127,13 @@ var knownHeaders = func() map[string]bool {
 	return known
 }()
 
-// claimFields maps a token's user claim to the field that holds its value. Other claims are assumed to hold an id.
-var claimFields = map[string]string{
-	"email": fieldMail, "mail": fieldMail,
-	"upn": fieldUserName, "preferred_username": fieldUserName, "username": fieldUserName, "user_name": fieldUserName,
-	"unique_name": fieldUserName, "cognito:username": fieldUserName,
+// claimField returns the field that holds the value of a token's user claim.
+func claimField(claim string) string {
+	switch n := (directory.Naming{Names: true, Claim: claim}); {
+	case n.ByMail():
+		return fieldMail
+	case n.ByLogin():
+		return fieldUserName
+	}
+	return fieldID
 }

@@ -18,11 +18,14 @@ type Options struct {
 	Groups      string            // one of GroupSources; empty means "auto"
 	OnlyGroups  []string          // the names of the groups that become teams; empty means all
 	SkipUnnamed bool              // leave out the rows that name no user, instead of refusing the file
+	Skip        []string          // leave out the rows that match one of these texts, each HEADER=VALUE
 	Encoding    string            // the encoding of a file that is not Unicode; empty means Windows-1252, if the text fits it
 	Now         time.Time         // accounts that expire until then are inactive
 
 	Names     bool   // users' ids may be derived from names; otherwise they are GUIDs
 	UserClaim string // the claim that names the user in tokens; empty if any column will do
+	// OtherClaims says that not all tokens of the tenant have UserClaim.
+	OtherClaims bool
 }
 
 // GroupSources are the values of Options.Groups. "auto" takes a column such as Groups, and else departments. It takes
@@ -135,6 +138,8 @@ type columns struct {
 	header
 	byField        map[string]int
 	user           int
+	claim          int // in an export, the column that names a user without an id; otherwise -1
+	skip           []skipRule
 	used           []bool // by column: it names the user or fills a field
 	groupsByColumn bool
 	groupsByDept   bool
@@ -157,6 +162,9 @@ func chooseColumns(h header, o *Options) (*columns, error) {
 		return nil, err
 	}
 	chosen[fieldMobile] = chosen[fieldMobile] || chosen[fieldPhone]
+	if i := slices.Index(h.keys, "fullname"); i >= 0 && slices.Contains(h.keys, headerSlack) && !chosen[fieldDisplayName] {
+		c.byField[fieldDisplayName], chosen[fieldDisplayName] = i, true
+	}
 	for _, f := range fields {
 		if !chosen[f.name] {
 			if err := c.recognise(f); err != nil {
@@ -172,7 +180,7 @@ func chooseColumns(h header, o *Options) (*columns, error) {
 	}
 	noMail := !c.has(fieldMail) && !chosen[fieldMail]
 	c.proxyIsMail = noMail && c.keyOf(fieldAddresses) == headerProxies
-	if c.user, err = c.userColumn(o); err != nil {
+	if err := cmp.Or(c.chooseUser(o), c.readSkipRules(o.Skip)); err != nil {
 		return nil, err
 	}
 	if !chosen[fieldID] && !c.has(fieldID) {
@@ -250,6 +258,17 @@ func (c *columns) recognise(f field) error {
 	return nil
 }
 
+func (c *columns) chooseUser(o *Options) (err error) {
+	c.claim = -1
+	if c.user, err = c.userColumn(o); err != nil || c.keys[c.user] != headerOwnID {
+		return err
+	}
+	if i, ok := c.byField[claimField(o.UserClaim)]; ok {
+		c.claim = i
+	}
+	return nil
+}
+
 // userColumn finds the column whose values are those of the user claim. It does not fall back on another column,
 // because the entries would then match nobody who signs in.
 func (c *columns) userColumn(o *Options) (int, error) {
@@ -260,7 +279,7 @@ func (c *columns) userColumn(o *Options) (int, error) {
 		}
 		return i, nil
 	}
-	keys, candidates := []string{headerOwnID, headerKey(o.UserClaim)}, []string{cmp.Or(claimFields[o.UserClaim], fieldID)}
+	keys, candidates := []string{headerOwnID, headerKey(o.UserClaim)}, []string{claimField(o.UserClaim)}
 	switch o.UserClaim {
 	case "":
 		candidates = append(candidates, fieldMail, fieldUserName)

@@ -82,7 +82,7 @@ func (f *File) yieldKeys() {
 
 // Deactivates reports whether a row deactivates somebody. f may be nil.
 func (f *File) Deactivates() bool {
-	return f != nil && (len(f.unnamed) > 0 || slices.ContainsFunc(f.rows, func(one row) bool { return one.person.Inactive }))
+	return f != nil && (len(f.unnamed)+len(f.unwanted) > 0 || slices.ContainsFunc(f.rows, func(one row) bool { return one.person.Inactive }))
 }
 
 // Deactivations returns the part of a refused file that is applied nevertheless. It leaves out a person whom another row
@@ -91,10 +91,11 @@ func (f *File) Deactivations(s *directory.Snapshot) *intake.Deactivations {
 	anyCase := func(p *directory.Person) string { return cmp.Or(p.Folded, p.User.MRI) }
 	staying := map[string]bool{}
 	var leaving []directory.Person
-	for _, one := range slices.Concat(f.rows, f.unnamed) {
-		p := one.person
-		p.SourceID = sourceID(&one)
-		s.Respell(&p, one.name)
+	for _, one := range slices.Concat(f.rows, f.unnamed, f.listedUnwanted(s)) {
+		p, former, _ := f.identify(s, &one) // the user that the row names is deactivated all the same
+		if former.User.Valid() && p.Inactive {
+			leaving = append(leaving, former)
+		}
 		switch {
 		case !p.Inactive:
 			staying[anyCase(&p)] = true
@@ -115,6 +116,27 @@ func (f *File) Deactivations(s *directory.Snapshot) *intake.Deactivations {
 		}
 	}
 	return d
+}
+
+// listedUnwanted returns the rows that are left out, but deactivate somebody who is active in s.
+func (f *File) listedUnwanted(s *directory.Snapshot) []row {
+	return slices.DeleteFunc(slices.Clone(f.unwanted), func(one row) bool {
+		p, _, _ := f.identify(s, &one)
+		old, known := s.Person(p.User)
+		return !known || old.Inactive || old.Source > directory.CSV
+	})
+}
+
+// addUnwanted deactivates the people of those rows.
+func (m *Import) addUnwanted() {
+	for _, one := range m.file.listedUnwanted(m.before) {
+		p, _, _ := m.file.identify(m.before, &one)
+		if old, _ := m.before.Person(p.User); !m.present[old.User] {
+			old.Inactive, m.present[old.User] = true, true
+			m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
+			m.Deactivated++
+		}
+	}
 }
 
 // addUnnamed deactivates the people whom the rows without a user identify by their id or user name.

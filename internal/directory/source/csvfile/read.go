@@ -7,9 +7,11 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 
 	"golang.org/x/text/unicode/norm"
 
+	"rollcall/internal/base/pasted"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/source/intake"
 	"rollcall/presence"
@@ -27,7 +29,8 @@ type File struct {
 	columns  *columns
 	rows     []row
 	unnamed  []row // the rows that deactivate but name no user
-	skipped  int   // the other rows that name no person
+	unwanted []row // the rows that deactivate, of those that the operator has left out
+	skipped  int   // the rows that are left out, and the others that name no person
 	examples map[string]string
 	warnings []string
 	leftOut  int // the number of invalid values that did not refuse the file
@@ -44,6 +47,7 @@ type row struct {
 	stated     bool             // the row says whether the person is active
 	coded      bool             // it says so by a digit, which has no fixed meaning if the column has other codes too
 	managed    bool             // the row is from an export, and says that SCIM or LDAP provided the person
+	unreadable []field          // those whose cell has an error value, and which keep what is stored
 	groupsCell string
 	groups     []string
 }
@@ -191,15 +195,16 @@ func (r *reader) readRow(number int, cells []string) error {
 		return nil
 	}
 	c, one := r.columns, row{number: number, person: directory.Person{Source: directory.CSV}}
+	if slices.ContainsFunc(c.skip, func(rule skipRule) bool { return rule.matches(r.value(cells, rule.column)) }) {
+		r.skipRow(one, cells)
+		return nil
+	}
 	faults := r.readFields(&one, cells)
 	if i := slices.Index(c.keys, "source"); i >= 0 && r.IsExport() {
 		source := r.value(cells, i)
 		one.managed = strings.EqualFold(source, directory.SCIM.String()) || strings.EqualFold(source, directory.LDAP.String())
 	}
-	user := r.value(cells, c.user)
-	if c.proxyIsMail && c.user == c.byField[fieldAddresses] {
-		user = one.person.Mail
-	}
+	user, column := r.userOf(&one, cells)
 	switch {
 	case user == "" && one.person.Inactive:
 		r.addUnnamed(one)
@@ -208,13 +213,13 @@ func (r *reader) readRow(number int, cells []string) error {
 		r.skipped++
 		return nil
 	}
-	if err := r.readUser(&one, user); err != nil {
+	if err := r.readUser(&one, user, column); err != nil {
 		if one.person.User.Valid() {
 			r.rows = append(r.rows, one)
 		} else if one.person.Inactive {
 			r.addUnnamed(one)
 		}
-		return c.errorAt(number, c.user, err)
+		return c.errorAt(number, column, err)
 	}
 	if one.person.Inactive {
 		return r.addLeaver(one, faults)
@@ -229,12 +234,39 @@ func (r *reader) readRow(number int, cells []string) error {
 	return nil
 }
 
+// userOf returns the text that names the user of a row, and its column.
+func (r *reader) userOf(one *row, cells []string) (user string, column int) {
+	c := r.columns
+	switch user = r.value(cells, c.user); {
+	case c.proxyIsMail && c.user == c.byField[fieldAddresses]:
+		return one.person.Mail, c.user
+	case user == "" && c.claim >= 0: // a newcomer in an export
+		return r.value(cells, c.claim), c.claim
+	}
+	return user, c.user
+}
+
+// skipRow leaves out a row, unless it deactivates: an earlier file may have listed the person.
+func (r *reader) skipRow(one row, cells []string) {
+	scratch := reader{File: File{tenant: r.tenant, options: r.options, columns: r.columns, examples: map[string]string{}}, seen: map[string]int{}}
+	scratch.readFields(&one, cells)
+	user, column := r.userOf(&one, cells)
+	if r.skipped++; one.person.Inactive && scratch.readUser(&one, user, column) == nil {
+		r.unwanted = append(r.unwanted, one)
+	}
+}
+
 // readFields fills a row from its cells. It leaves out the values that cannot be read, and returns their errors.
 func (r *reader) readFields(one *row, cells []string) (faults []error) {
 	c, p := r.columns, &one.person
 	for _, f := range fields {
 		if i, ok := c.byField[f.name]; ok {
-			if err := r.readField(one, f, c.keys[i], r.value(cells, i)); err != nil && f.name == fieldMobile {
+			value := r.value(cells, i)
+			if err := checkNoError(value); err != nil && (f.text != nil || f.name == fieldGroups || f.name == fieldMobile) {
+				r.leaveOut(c.errorAt(one.number, i, err))
+				one.unreadable, value = append(one.unreadable, f), ""
+			}
+			if err := r.readField(one, f, c.keys[i], value); err != nil && f.name == fieldMobile {
 				r.leaveOut(c.errorAt(one.number, i, err))
 			} else if err != nil {
 				faults = append(faults, c.errorAt(one.number, i, err))
@@ -278,10 +310,13 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 		inactive, stated, err = readStatus(f.name, headerKey, value)
 		one.coded, r.unknownStatus = one.coded || inactive && (value == "0" || value == "1"), r.unknownStatus || err != nil
 	case fieldEmployment:
-		inactive = slices.Contains(inactiveWords, statusWord(value))
+		inactive, err = slices.Contains(inactiveWords, statusWord(value)), checkNoError(value)
 	case fieldExpires:
-		if inactive = intake.AccountExpired(value, r.options.Now); headerKey == headerShadow {
-			inactive = intake.ShadowExpired(value, r.options.Now)
+		if p.Expires, err = intake.LeavingDate(value, p.TimeZone, r.options.Now); headerKey == headerShadow {
+			p.Expires, err = intake.ShadowDate(value)
+		}
+		if inactive = p.HasExpired(r.options.Now); err != nil {
+			err = fmt.Errorf("%.32q %w", value, err)
 		}
 	case fieldAddresses:
 		var primary string
@@ -316,11 +351,14 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 
 // readUser derives the user's id from value, in the same way as from a token's user claim. It sets the id of a user who
 // is in an earlier row too.
-func (r *reader) readUser(one *row, value string) (err error) {
-	if err := checkNotRounded(value); err != nil {
+func (r *reader) readUser(one *row, value string, column int) (err error) {
+	if !strings.ContainsFunc(value, unicode.IsControl) { // a user on several lines is refused below
+		value = pasted.Line(value)
+	}
+	if err := cmp.Or(checkNotRounded(value), checkNoError(value)); err != nil {
 		return err
 	}
-	if i, ok := r.columns.byField[fieldMail]; ok && i == r.columns.user {
+	if i, ok := r.columns.byField[fieldMail]; ok && i == column {
 		value = address(value)
 	}
 	guid, isGUID := presence.GUIDText(strings.TrimPrefix(value, "8:orgid:"))

@@ -1,10 +1,8 @@
 package csvfile
 
 import (
-	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"rollcall/internal/directory"
 	"rollcall/presence"
@@ -15,19 +13,17 @@ import (
 // A rename hands over a person's data, and an id such as an employee number may be reused, or be that of another company's
 // file. So the first name must stay, and most of the file's known ids must still mean the same people.
 func (f *File) renames(s *directory.Snapshot) map[presence.UserID]presence.UserID {
+	found, listed := map[presence.UserID]presence.UserID{}, map[presence.UserID]bool{}
 	if !f.columns.has(fieldID) || f.columns.keyOf(fieldID) == headerRowNumber {
-		return nil
+		return found
 	}
 	rows := map[string]int{}
 	for i := range f.rows {
 		rows[f.rows[i].person.ExternalID]++
 	}
-	found, listed := map[presence.UserID]presence.UserID{}, map[presence.UserID]bool{}
 	known, agreeing := 0, 0
 	for i := range f.rows {
-		p := f.rows[i].person
-		p.SourceID = sourceID(&f.rows[i])
-		s.Respell(&p, f.rows[i].name)
+		p, _, _ := f.identify(s, &f.rows[i]) // Import reports the error
 		own, _ := s.Person(p.User)
 		bySource, moves := s.BySourceID(directory.CSV, p.SourceID)
 		if listed[p.User], listed[bySource.User] = true, true; rows[p.ExternalID] > 1 {
@@ -41,20 +37,13 @@ func (f *File) renames(s *directory.Snapshot) map[presence.UserID]presence.UserI
 		if old.User == p.User || old.Name() == p.Name() {
 			agreeing++
 		}
-		if !moves && !own.Source.Listed() && !old.Inactive && firstName(old) != "" && firstName(old) == firstName(&p) {
+		if !moves && !own.Source.Listed() && !old.Inactive && directory.FirstName(old) != "" && directory.FirstName(old) == directory.FirstName(&p) {
 			found[p.User] = old.User
 		}
 	}
 	if 2*agreeing <= known {
-		return nil
+		clear(found)
 	}
 	maps.DeleteFunc(found, func(_, former presence.UserID) bool { return listed[former] })
 	return found
-}
-
-// firstName also understands a display name such as "Lovelace, Ada".
-func firstName(p *directory.Person) string {
-	_, afterComma, _ := strings.Cut(p.DisplayName, ", ")
-	first, _, _ := strings.Cut(cmp.Or(p.GivenName, afterComma, p.DisplayName), " ")
-	return directory.Fold(first)
 }

@@ -7,11 +7,12 @@ import (
 	"strings"
 
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/source/intake"
 )
 
 var exportHeader = []string{
 	"Rollcall ID", "Display name", "Given name", "Family name", "Mail", "Other addresses", "User name", "Title", "Department",
-	"Phone", "Office", "Time zone", "Active", "Groups", "External ID", "Source",
+	"Phone", "Office", "Time zone", "Active", "Groups", "External ID", "Source", "Leaving date",
 }
 
 // exportPage is the number of people that Write holds in memory at once.
@@ -63,7 +64,7 @@ func exportRow(p directory.Person, groups []directory.Group) []string {
 	id, _ := p.User.GUID()
 	cells := []string{
 		id, p.DisplayName, p.GivenName, p.FamilyName, p.Mail, strings.Join(p.Addresses, "; "), p.UserName, p.Title, p.Department,
-		p.Phone, p.Office, p.TimeZone, active, list, p.ExternalID, p.Source.String(),
+		p.Phone, p.Office, p.TimeZone, active, list, p.ExternalID, p.Source.String(), intake.FormatLeavingDate(p.Expires, p.TimeZone),
 	}
 	for i := range cells {
 		cells[i] = guard(cells[i])

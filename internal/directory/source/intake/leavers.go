@@ -7,8 +7,6 @@ package intake
 import (
 	"errors"
 	"fmt"
-	"strconv"
-	"time"
 
 	"rollcall/internal/directory"
 	"rollcall/presence"
@@ -85,22 +83,6 @@ func Clean(p directory.Person) (cleaned directory.Person, leftOut []*directory.E
 		}
 		leftOut = append(leftOut, refused)
 	}
-}
-
-// AccountExpired reports whether a value of Active Directory's accountExpires is in the past. It counts tenths of a
-// microsecond since 1601, and 0 means never.
-func AccountExpired(value string, now time.Time) bool {
-	const perSecond, secondsUntil1970 = 10_000_000, 11_644_473_600
-	ticks, err := strconv.ParseInt(value, 10, 64)
-	return err == nil && ticks > 0 && ticks/perSecond-secondsUntil1970 <= now.Unix()
-}
-
-// ShadowExpired reports whether the day in a value of shadowExpire has begun. It counts days since 1970. -1 means never,
-// and many programs write 0 for the same.
-func ShadowExpired(value string, now time.Time) bool {
-	const secondsOfDay = 24 * 60 * 60
-	day, err := strconv.ParseInt(value, 10, 64)
-	return err == nil && day > 0 && day <= now.Unix()/secondsOfDay
 }
 
 // RenameWarning returns what an operator must know about a change whose Summary.Renamed is not 0.

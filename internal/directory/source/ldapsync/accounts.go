@@ -9,7 +9,6 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/source/intake"
 	"rollcall/presence"
@@ -92,15 +91,18 @@ func (l *listing) addPerson(e *ldap.Entry) {
 	}
 	a.lacksStatus = text(e, "userAccountControl") == "" && text(e, "objectGUID") != "" && text(e, "sAMAccountName") != ""
 	stored, known := l.current.BySourceID(directory.LDAP, a.SourceID)
+	a.UserName, a.Mail = text(e, "userPrincipalName", "uid", "sAMAccountName"), text(e, "mail")
+	a.DisplayName, a.GivenName = text(e, "displayName", "cn"), text(e, "givenName")
 	name := text(e, l.config.UserAttribute)
-	u, err := parse.ClaimedUser(l.current.Tenant(), name, l.hasNames)
-	switch a.known, a.named = stored.User, err == nil; {
+	err := l.current.Identify(&a.Person, name, l.naming)
+	switch a.known, a.named = stored.User, err == nil && name != ""; {
 	case a.named:
-		a.User = u
-		l.current.Respell(&a.Person, name)
 	case known:
 		a.User, a.Folded = stored.User, stored.Folded
 		l.warn(e.DN, "keeps its user id, because it has no usable %s", l.config.UserAttribute)
+	case name != "":
+		l.warn(e.DN, "skipped, because its %s %s", l.config.UserAttribute, strings.TrimPrefix(err.Error(), "user: "))
+		return
 	default:
 		l.warn(e.DN, "skipped, because it has no usable %s", l.config.UserAttribute)
 		return
@@ -129,8 +131,7 @@ func sourceID(e *ldap.Entry) string {
 func (l *listing) readDetails(a *account, e *ldap.Entry) bool {
 	p := directory.Person{
 		User: a.User, Folded: a.Folded, Source: directory.LDAP, SourceID: cmp.Or(a.SourceID, a.User.MRI), Inactive: a.Inactive,
-		UserName: text(e, "userPrincipalName", "uid", "sAMAccountName"), DisplayName: text(e, "displayName", "cn"),
-		GivenName: text(e, "givenName"), FamilyName: text(e, "sn"), Mail: text(e, "mail"), Addresses: otherAddresses(e),
+		UserName: a.UserName, DisplayName: a.DisplayName, GivenName: a.GivenName, FamilyName: text(e, "sn"), Mail: a.Mail, Addresses: otherAddresses(e),
 		Title: text(e, "title"), Department: text(e, "department", "ou", "departmentNumber"),
 		Phone: text(e, "telephoneNumber", "mobile"), Office: text(e, "physicalDeliveryOfficeName", "roomNumber"),
 	}

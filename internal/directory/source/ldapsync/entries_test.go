@@ -38,7 +38,7 @@ func TestActiveDirectoryForms(t *testing.T) {
 		t.Errorf("a missing range gives %v and no error", got)
 	}
 
-	l := newListing(&Config{UserAttribute: "objectGUID"}, directory.New(tenant, true), false, today)
+	l := newListing(&Config{UserAttribute: "objectGUID"}, directory.New(tenant, true), directory.Naming{}, today)
 	l.addPerson(ldap.NewEntry("CN=Ada", map[string][]string{
 		"objectGUID": {"\x33\x22\x11\x00\x55\x44\x77\x66\x88\x99\xaa\xbb\xcc\xdd\xee\xff"}, "userAccountControl": {"514"},
 		"mail": {"ada@example.com"}, "proxyAddresses": {"SMTP:ada@example.com", "smtp:al@example.com", "X500:/o=x"},
@@ -62,7 +62,7 @@ func FuzzEntries(f *testing.F) {
 	f.Add(`cn=a\,b`, "\x00", "\xff\xd8\xff", "member")
 	f.Fuzz(func(t *testing.T, dn, uid, value, attribute string) {
 		s := directory.New(tenant, true)
-		l := newListing(&Config{UserAttribute: "uid", Teams: teamsGroups}, s, true, today)
+		l := newListing(&Config{UserAttribute: "uid", Teams: teamsGroups}, s, directory.Naming{Names: true}, today)
 		e := ldap.NewEntry(dn, map[string][]string{"uid": {uid}, "cn": {value}, "mail": {value}, "jpegPhoto": {value}, attribute: {dn}})
 		members, _ := allMembers(ranges{}, e)
 		l.addPerson(e)

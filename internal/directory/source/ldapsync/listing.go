@@ -24,7 +24,7 @@ const (
 type listing struct {
 	config   *Config
 	current  *directory.Snapshot // the directory before the read
-	hasNames bool
+	naming   directory.Naming
 	now      time.Time // accounts that expire until then have ended
 	byGroups bool      // teams are groups, not departments
 
@@ -45,9 +45,9 @@ type listing struct {
 	report Report
 }
 
-func newListing(c *Config, current *directory.Snapshot, hasNames bool, now time.Time) *listing {
+func newListing(c *Config, current *directory.Snapshot, naming directory.Naming, now time.Time) *listing {
 	l := &listing{
-		config: c, current: current, hasNames: hasNames, now: now,
+		config: c, current: current, naming: naming, now: now,
 		personByDN: map[string]presence.UserID{}, groupByDN: map[string]*group{}, byUser: map[presence.UserID]*account{},
 		personByUID: map[string]presence.UserID{},
 	}

@@ -36,7 +36,9 @@ type server struct {
 func newServer(t *testing.T, people int, teams string) *server {
 	s := &server{T: t, people: map[string]attributes{}, groups: map[string]attributes{}}
 	s.Syncer = New(Config{UserAttribute: "uid", Teams: teams}, directorytest.Memory{tenant: directory.New(tenant, true)},
-		func(string) (presence.TenantID, bool, error) { return tenant, true, nil }, func() time.Time { return today })
+		func(string) (presence.TenantID, directory.Naming, error) {
+			return tenant, directory.Naming{Names: true}, nil
+		}, func() time.Time { return today })
 	s.connect = func(_ context.Context, use func(searcher) error) error { return use(s) }
 	for i := range people {
 		s.add(fmt.Sprint("p", i), fmt.Sprint("p", i))

@@ -50,7 +50,7 @@ type Config struct {
 type Syncer struct {
 	config    Config
 	directory directory.Store
-	tenant    func(name string) (t presence.TenantID, hasNames bool, err error)
+	tenant    func(name string) (t presence.TenantID, naming directory.Naming, err error)
 	now       func() time.Time
 	connect   func(context.Context, func(searcher) error) error
 	turn      chan struct{}
@@ -58,8 +58,8 @@ type Syncer struct {
 	failure   atomic.Pointer[condition.Result] // of the last sync; nil if it was good
 }
 
-// New returns a Syncer. tenant resolves Config.Tenant, and reports whether its tokens may identify users by name.
-func New(c Config, d directory.Store, tenant func(name string) (t presence.TenantID, hasNames bool, err error), now func() time.Time) *Syncer {
+// New returns a Syncer. tenant resolves Config.Tenant, and returns how its tokens name users.
+func New(c Config, d directory.Store, tenant func(name string) (t presence.TenantID, naming directory.Naming, err error), now func() time.Time) *Syncer {
 	return &Syncer{config: c, directory: d, tenant: tenant, now: now, connect: c.connect, turn: make(chan struct{}, 1)}
 }
 
@@ -135,7 +135,7 @@ func (s *Syncer) Sync(ctx context.Context, o Options) (report Report, err error)
 	if !o.DryRun {
 		defer func() { s.failure.Store(report.failure(err)) }()
 	}
-	tenant, hasNames, err := s.tenant(s.config.Tenant)
+	tenant, naming, err := s.tenant(s.config.Tenant)
 	if err != nil {
 		return report, fmt.Errorf("%w: %w", ErrSource, err)
 	}
@@ -146,7 +146,7 @@ func (s *Syncer) Sync(ctx context.Context, o Options) (report Report, err error)
 	if ctx, err = s.directory.Begin(ctx); err != nil { // a listing is as old as its first page
 		return report, err
 	}
-	list := newListing(&s.config, current, hasNames, s.now())
+	list := newListing(&s.config, current, naming, s.now())
 	if err := s.connect(ctx, list.read); err != nil {
 		return report, s.deactivateAnyway(ctx, list, o, nil, fmt.Errorf("%w: %w", ErrSource, err))
 	}

@@ -73,7 +73,9 @@ func startSite(t *testing.T, settings, ldif string) *site {
 }
 
 func (s *site) syncer() *Syncer {
-	return New(s.config, s.store, func(string) (presence.TenantID, bool, error) { return tenant, true, nil }, time.Now)
+	return New(s.config, s.store, func(string) (presence.TenantID, directory.Naming, error) {
+		return tenant, directory.Naming{Names: true}, nil
+	}, time.Now)
 }
 
 func (s *site) sync(o Options) Report {

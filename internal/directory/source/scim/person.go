@@ -3,6 +3,7 @@ package scim
 import (
 	"cmp"
 	"encoding/base64"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -38,7 +39,9 @@ func (r *request) person(s *directory.Snapshot, resource object, id string) (p d
 		return p, err
 	}
 	p.SourceID = id
-	s.Respell(&p, loginName(claim, &p))
+	if refused, ok := errors.AsType[*directory.Error](s.Identify(&p, claim, r.naming)); ok {
+		return p, attributeError{invalid("%s: %s", r.userKey, refused.Reason), r.userKey}
+	}
 	return p, nil
 }
 
@@ -109,7 +112,7 @@ func first(list []string) string {
 
 // user derives a user id in the way that it is derived from the user claim of a token.
 func (r *request) user(claim string) (presence.UserID, error) {
-	u, err := parse.ClaimedUser(r.tenant, claim, r.hasNames)
+	u, err := parse.ClaimedUser(r.tenant, claim, r.naming.Names)
 	if err != nil {
 		return u, invalid("%s: identifies the user, and must have 1 to %d bytes of text", r.userKey, presence.MaxUserName)
 	}

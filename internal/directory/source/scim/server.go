@@ -32,7 +32,7 @@ type Config struct {
 	Base         string // the node's public URL
 	Directory    directory.Store
 	Authenticate func(*http.Request) (*auth.Identity, error)
-	HasNames     func(presence.TenantID) bool // reports whether the tenant's tokens may identify users by name
+	Naming       func(presence.TenantID) directory.Naming
 }
 
 // bodyLimit bounds a request body. Decoded JSON takes memory for each value, so values are limited as well as bytes.
@@ -57,7 +57,7 @@ type request struct {
 	*http.Request
 	directory directory.Store
 	tenant    presence.TenantID
-	hasNames  bool
+	naming    directory.Naming
 	base      string // the URL of the SCIM service, as the sender uses it
 	userKey   string // the attribute from which a person's user id is derived
 	body      object
@@ -132,7 +132,7 @@ func (s *server) handle(w http.ResponseWriter, r *http.Request, segment string, 
 		return 0, nil, directory.ErrOff
 	}
 	req := &request{
-		Request: r, directory: s.Directory, tenant: id.Tenant, hasNames: s.HasNames(id.Tenant),
+		Request: r, directory: s.Directory, tenant: id.Tenant, naming: s.Naming(id.Tenant),
 		base: s.Base + Prefix + segment, userKey: userKeys[segment],
 		meter: newMeter(directory.NewBudget(r.Context())), selection: selectionOf(r.URL.Query()),
 	}

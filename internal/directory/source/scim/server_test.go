@@ -42,7 +42,7 @@ func newSenderTo(t testing.TB, store directory.Store) *sender {
 		"disabled": {Tenant: disabled, Scopes: auth.DirectoryWrite}, "reader": {Tenant: home, Scopes: auth.DirectoryRead},
 	}
 	return &sender{TB: t, token: "home", handler: New(Config{
-		Base: "https://presence.example", Directory: store, HasNames: func(presence.TenantID) bool { return true },
+		Base: "https://presence.example", Directory: store, Naming: func(presence.TenantID) directory.Naming { return directory.Naming{Names: true} },
 		Authenticate: func(r *http.Request) (*auth.Identity, error) {
 			token, err := auth.Bearer(r)
 			return callers[token], err

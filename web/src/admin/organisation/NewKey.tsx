@@ -6,7 +6,7 @@ import { request, useAnswer } from '../api.js';
 import { Answered, Missing, Panel } from '../parts.js';
 import type { Gathered } from '../reports.js';
 import { Field } from './controls.js';
-import { claimWords, type SectionProps } from './tenant.js';
+import { claimWords, isMailClaim, type SectionProps } from './tenant.js';
 
 const scopes = {
   read: 'Read everybody’s status and the directory',
@@ -144,8 +144,13 @@ export function Secret({ created, directory }: SectionProps & { created: Created
       {scimAddress && (
         <>
           <p>
-            At your provider, enter the key as the token, and this address. Map <span class="code">externalId</span> to
-            the {claimWords(directory.userClaim)} with which people sign in.
+            At your provider, enter the key as the token, and this address.{' '}
+            {!isMailClaim(directory.userClaim) && (
+              <>
+                Map <span class="code">externalId</span> to the {claimWords(directory.userClaim)} with which people sign
+                in.
+              </>
+            )}
           </p>
           <Copyable label="SCIM address" text={scimAddress} />
         </>

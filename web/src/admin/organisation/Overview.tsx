@@ -24,6 +24,12 @@ export function Overview(props: SectionProps) {
           Signed in, but not on your list: <a href={linkToSection('unmatched')}>{people(directory.unmatched.total)}</a>
         </p>
       )}
+      {directory.unmatched.twice && (
+        <p class="stale">
+          Listed twice, by a file and by your provider or LDAP: {directory.unmatched.twice.names.join('; ')}. Only one
+          of the entries is the one with which they sign in.
+        </p>
+      )}
       {broken.length > 0 && (
         <p class="stale">
           Calendars or phones are not being read:{' '}
@@ -97,6 +103,18 @@ function Steps({ site, directory, company }: SectionProps) {
               : 'This node does not serve the page for colleagues. “rollcall setup” turns it on.'}
           </p>
           {site.pageUrl && <Copyable label="Address for colleagues" text={`${site.pageUrl}/`} />}
+        </div>
+      </li>
+      <li>
+        <span class="step" aria-hidden="true">
+          {steps.length + 2}
+        </span>
+        <div class="grow">
+          <h2>Turn on backups</h2>
+          <p class="muted">
+            On the server, <span class="code">systemctl enable --now rollcall-backup.timer</span> makes them regularly.
+            docs/backup.md says how to keep them elsewhere.
+          </p>
         </div>
       </li>
     </ol>

@@ -6,7 +6,7 @@ import { ConfirmButton } from '../actions.js';
 import { hasRole, request } from '../api.js';
 import { count, shortID } from '../format.js';
 import { Panel } from '../parts.js';
-import { setActive } from '../people/Entry.js';
+import { setActive } from '../people/entries.js';
 import { linkToPerson, linkToSection } from '../place.js';
 import { Section } from './controls.js';
 import { DirectoryOff } from './DirectoryOff.js';

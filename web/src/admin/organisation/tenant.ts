@@ -24,7 +24,7 @@ export interface Directory {
   people: number;
   groups: number;
   sources: { source: string; people: number }[];
-  unmatched: { total: number; people: Stranger[] };
+  unmatched: { total: number; people: Stranger[]; twice?: { count: number; names: string[] } };
 }
 
 export interface Company {

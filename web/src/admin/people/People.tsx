@@ -1,78 +1,135 @@
-// The search for a person, beside the person who is chosen.
+// The list of people, and the way to one person and to the diagnosis of their presence.
 
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { useStore } from '../../store.js';
 import { Initials } from '../../ui/Avatar.js';
-import { useAnswer } from '../api.js';
+import { hasRole, request, useAnswer } from '../api.js';
 import { count } from '../format.js';
+import type { Directory, Site } from '../organisation/tenant.js';
 import { Answered } from '../parts.js';
-import { linkToPerson, place } from '../place.js';
-import type { Found } from '../reports.js';
-import { personName, search, tenantOf } from './names.js';
-import { Profile } from './Profile.js';
+import { linkToEntry, linkToPerson, place } from '../place.js';
+import type { Entry } from './entries.js';
+import { EditButton } from './Form.js';
+import { Lookup } from './Lookup.js';
+import { ROWS } from './names.js';
+import { Person, Standing } from './Person.js';
 
 export function People() {
-  const { user } = useStore(place);
-  // A search starts on Enter and not while typing, because each one is a line in the audit log.
-  const [asked, setAsked] = useState<{ text: string; tenant: string }>();
-  const field = useRef<HTMLInputElement>(null);
-  const [tenant, setTenant] = useState('');
-  useLayoutEffect(() => void (user || field.current!.focus()), []);
-  const submit = (event: Event) => {
-    event.preventDefault();
-    const text = field.current!.value.trim();
-    setAsked(text ? { text, tenant: tenant.trim() } : undefined);
-  };
+  const { user, section, tenant } = useStore(place);
+  if (section === 'entry' && user) return <Person key={user} user={user} />;
+  return user || section ? <Lookup /> : <TenantsPeople key={tenant} named={tenant} />;
+}
+
+async function readDirectory(named?: string): Promise<{ site: Site; directory?: Directory }> {
+  const site = await request<Site>('GET', 'tenants');
+  const tenant = named ?? site.default ?? site.tenants[0]?.id;
+  return { site, directory: tenant ? await request<Directory>('GET', 'directory', { tenant }) : undefined };
+}
+
+function TenantsPeople({ named }: { named?: string }) {
   return (
-    <div class="lookup">
-      <div class="card panel">
-        <h1>Find a person</h1>
-        <form role="search" onSubmit={submit}>
-          <div class="line">
-            <input ref={field} class="grow" type="search" aria-label="Name, mail address or id" placeholder="Name, mail or id" spellcheck={false} />
-            <button class="primary">Search</button>
-          </div>
-          <details class="small">
-            <summary>{tenant ? `In the tenant ${tenant}` : 'Name a tenant'}</summary>
-            <div class="fields"><label>Tenant’s name or id<input value={tenant} onInput={(event) => setTenant(event.currentTarget.value)} /></label></div>
-          </details>
-        </form>
-        {asked && <Results asked={asked} chosen={user} />}
+    <Answered answer={useAnswer(() => readDirectory(named), [])}>
+      {({ site, directory }) => (directory?.enabled ? <List site={site} directory={directory} /> : <Lookup />)}
+    </Answered>
+  );
+}
+
+interface Page {
+  total: number;
+  people: Entry[];
+  next?: string;
+}
+
+function List({ site, directory }: { site: Site; directory: Directory }) {
+  const { tenant } = directory;
+  // A search starts on Enter and not while typing, because each one is a line in the audit log.
+  const [shown, show] = useState({ text: '', cursors: [] as string[] });
+  const { text, cursors } = shown;
+  const answer = useAnswer(
+    () => request<Page>('GET', 'directory/list', { tenant, text, cursor: cursors.at(-1), limit: ROWS }),
+    [shown],
+  );
+  const field = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => field.current!.focus(), []);
+  const search = (event: Event) => {
+    event.preventDefault();
+    show({ text: field.current!.value.trim(), cursors: [] });
+  };
+  const { total = 0, people = [], next } = answer.value ?? {};
+  const first = cursors.length * ROWS;
+  return (
+    <div class="card panel">
+      <div class="line wrap">
+        <h1 class="grow">People</h1>
+        {site.tenants.length > 1 && (
+          <select
+            aria-label="Organisation"
+            value={tenant}
+            onChange={(event) => (location.hash = `people?tenant=${event.currentTarget.value}`)}
+          >
+            {site.tenants.map(({ id, name }) => (
+              <option value={id}>{name ?? id}</option>
+            ))}
+          </select>
+        )}
+        {hasRole('full') && (
+          <EditButton directory={directory} onEnd={(name) => show(name ? { text: name, cursors: [] } : { ...shown })} />
+        )}
       </div>
-      {user ? <Profile key={user} user={user} /> : <p class="muted nobody">Find a person to see why they are shown as they are, their devices, and who has received their status.</p>}
+      <form class="line" role="search" onSubmit={search}>
+        <input
+          key={text}
+          ref={field}
+          class="grow"
+          type="search"
+          aria-label="Name or mail address"
+          placeholder="Name or mail address"
+          defaultValue={text}
+          spellcheck={false}
+        />
+        <button>Search</button>
+      </form>
+      <div aria-live="polite">
+        <Answered answer={answer}>
+          {() => (
+            <p class="muted small">
+              {total > people.length
+                ? `${count(first + 1)} to ${count(first + people.length)} of ${count(total)}`
+                : `${total || 'Nobody'} ${text ? 'found' : 'listed'}`}
+            </p>
+          )}
+        </Answered>
+      </div>
+      <ul class="roll" aria-label="People">
+        {people.map((entry) => (
+          <Row key={entry.user} entry={entry} />
+        ))}
+      </ul>
+      <div class="line wrap">
+        {cursors.length > 0 && <button onClick={() => show({ text, cursors: cursors.slice(0, -1) })}>Previous</button>}
+        {next && <button onClick={() => show({ text, cursors: [...cursors, next] })}>Next</button>}
+        <a class="end small" href={linkToPerson()}>
+          Find somebody who is not in the directory
+        </a>
+      </div>
     </div>
   );
 }
 
-function outcome({ total, people, warnings = [] }: Found): string {
-  if (!total) return `Nobody found. ${warnings.length ? `There is no directory, and ${warnings.join(' ')}.` : 'Somebody who is not in the directory is found only by their exact sign-in name or id.'}`;
-  return total > people.length ? `The first ${people.length} of ${count(total)}. Type more to narrow the search.` : `${total} found`;
-}
-
-function Results({ asked, chosen }: { asked: { text: string; tenant: string }; chosen?: string }) {
-  const answer = useAnswer(() => search(asked.text, asked.tenant), [asked]);
-  const people = answer.value?.people ?? [];
-  const severalTenants = new Set(people.map(({ user }) => tenantOf(user))).size > 1;
-  useEffect(() => void (people.length === 1 && (location.hash = linkToPerson(people[0]!.user))), [answer.value]);
+function Row({ entry }: { entry: Entry }) {
   return (
-    <>
-      <div aria-live="polite"><Answered answer={answer}>{(found) => <p class="muted small">{outcome(found)}</p>}</Answered></div>
-      {people.length > 0 && (
-        <ul class="found" aria-label="People found">
-          {people.map((person) => (
-            <li key={person.user}>
-              <a href={linkToPerson(person.user)} aria-current={person.user === chosen ? 'true' : undefined}>
-                <span class="face"><Initials name={personName(person)} /></span>
-                <div class="grow">
-                  <bdi class="label">{personName(person)}</bdi> {person.deactivated && <span class="tag">deactivated</span>}
-                  <p class="muted small">{person.name ? person.mail ?? person.title : 'Not in the directory'}</p>
-                  {severalTenants && <p class="muted small">Tenant {tenantOf(person.user)}</p>}
-                </div>
-              </a>
-            </li>
-          ))}
-        </ul>
-      )}
-    </>
+    <li>
+      <a href={linkToEntry(entry.user)}>
+        <span class="face">
+          <Initials name={entry.name} />
+        </span>
+        <span>
+          <bdi class="label">{entry.name}</bdi>
+          <span class="muted small">{entry.mail}</span>
+        </span>
+        <bdi class="muted">{[entry.title, entry.department].filter(Boolean).join(' · ')}</bdi>
+        <Standing entry={entry} />
+      </a>
+    </li>
   );
 }

@@ -2,11 +2,11 @@
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Initials } from '../../ui/Avatar.js';
-import { hasRole, useAnswer } from '../api.js';
+import { useAnswer } from '../api.js';
 import { clock } from '../format.js';
+import { linkToEntry } from '../place.js';
 import { Access } from './Access.js';
 import { Deliveries, DeviceList } from './Devices.js';
-import { Entry } from './Entry.js';
 import { Explained } from './Explained.js';
 import { lookUp, personName } from './names.js';
 
@@ -31,7 +31,7 @@ export function Profile({ user }: { user: string }) {
         </div>
         {person.deactivated && <p class="stale">This person is deactivated in the directory, and cannot sign in.</p>}
         <Access user={user} name={name} asked={asked} onChange={refresh} />
-        {hasRole('full') && person.name && <Entry user={user} name={name} asked={asked} onChange={refresh} />}
+        {person.name && <a href={linkToEntry(user)}>Their entry in the list</a>}
       </div>
       <Explained user={user} asked={asked} />
       <DeviceList user={user} asked={asked} />

@@ -4,6 +4,7 @@ import { Panel } from '../../parts.js';
 import { Select, Tick, type Option } from '../controls.js';
 import { claimWords } from '../tenant.js';
 import type { Preview, StepProps } from './requests.js';
+import { Skip } from './Skip.js';
 import { fieldLabels, flagLabels } from './wording.js';
 
 const usualFields = ['displayName', 'givenName', 'familyName', 'mail', 'title', 'department', 'phone', 'office'];
@@ -96,6 +97,7 @@ export function Columns(props: StepProps) {
         <summary>More fields</summary>
         <div class="columns">{fields.filter((field) => !inSight(field)).map(select)}</div>
       </details>
+      <Skip {...props} />
       {!!layout?.ignored.length && <p class="muted small">Not imported: {layout.ignored.join(', ')}</p>}
     </Panel>
   );

@@ -12,6 +12,8 @@ export interface Choices {
   columns?: Record<string, string>;
   encoding?: string;
   skipUnnamed?: boolean;
+  /** Each is HEADER=VALUE. */
+  skip?: string[];
   groups?: string;
   onlyGroup?: string[];
   removeMissing?: number;

@@ -18,7 +18,7 @@ export const fieldLabels: Record<string, string> = {
   active: 'Account is active',
   inactive: 'Account is blocked',
   employment: 'Employment status',
-  expires: 'Account expires',
+  expires: 'Leaving date',
   groups: 'Column with the teams',
 };
 
@@ -28,6 +28,7 @@ export const flagLabels = {
   encoding: 'Character set',
   groups: 'Make teams from',
   'skip-unnamed': 'Skip rows whose sign-in column is empty',
+  skip: 'Leave out rows, such as guests and meeting rooms',
   'remove-missing': 'Remove and sign out',
   'confirm-removals': 'Import all the same',
 };

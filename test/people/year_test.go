@@ -1,0 +1,62 @@
+package people_test
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"rollcall/internal/directory"
+	product "rollcall/internal/node"
+)
+
+func TestLeavingDateTakesEffectWithoutAnotherImport(t *testing.T) {
+	one, two := startPair(t)
+	leaver := bert
+	leaver.Expires = time.Now().Add(2 * time.Second).Unix()
+	one.apply(home, directory.Change{People: []directory.Person{ada, leaver}})
+	for _, n := range []*node{one, two} {
+		n.eventually("/v1/me", token(2), "^401")
+		n.lists("/v1/people", token(1), "Ada")
+	}
+	one.has(one.get(one.admin+"/admin/v1/directory/list?tenant="+home.String(), ""), `"total":2.*"active":true.*"active":false`)
+}
+
+func TestLeaveInDaysMeansTheSameWhoeverEntersIt(t *testing.T) {
+	t.Parallel()
+	var ahead atomic.Int64 // of the node's clock, so that the user stays within the rate of publishes
+	n, person := start(t, func(c *product.Config) {
+		c.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	}), bert
+	person.TimeZone = "Pacific/Auckland"
+	n.apply(home, directory.Change{People: []directory.Person{ada, person}})
+	zone, _ := time.LoadLocation(person.TimeZone)
+	year, month, today := time.Now().In(zone).Date()
+	day := func(ahead int) time.Time { return time.Date(year, month, today+ahead, 0, 0, 0, 0, zone) }
+	days := fmt.Sprintf(`"firstDay":%q,"lastDay":%q}`, day(0).Format(time.DateOnly), day(2).Format(time.DateOnly))
+	back := fmt.Sprintf(`"backAt":"%s\.000Z","backOn":%q`, day(3).UTC().Format("2006-01-02T15:04:05"), day(3).Format(time.DateOnly))
+	read, operator := "/v1/presence?user="+mri(2), n.admin+"/admin/v1/leave?user="+user(2).String()
+	n.has(n.post("/v1/publish", token(2), available), "^200")
+	n.has(n.post("/v1/publish", token(2), `{"source":"location","locationType":"office"}`), "^200")
+	for _, way := range [][4]string{
+		{"POST", "/v1/publish", token(2), `{"source":"leave","key":"k",`},
+		{"POST", "/v1/publish", appToken("Presence.ReadWrite.All"), `{"source":"leave","key":"k","user":"` + mri(2) + `",`},
+		{"PUT", operator, "", "{"},
+	} {
+		ahead.Add(int64(3 * time.Second))
+		n.has(n.get(read, token(1)), `"Office"`)
+		answer, _ := n.send(way[0], way[1], way[2], way[3]+days)
+		n.has(answer, "^200")
+		seen := n.get(read, token(1))
+		if n.has(seen, back); strings.Contains(seen, `"Office"`) {
+			t.Errorf("the location is shown during leave: %s", seen)
+		}
+		listed := map[bool]string{true: "operator-", false: `"leave":\[\]`}[way[1] == operator]
+		n.has(n.get(operator, ""), listed)
+		n.has(n.post("/v1/publish", token(2), `{"source":"leave","key":"k","clear":true}`), "^200")
+	}
+	answer, _ := n.send("DELETE", operator+"&firstDay="+day(0).Format(time.DateOnly), "", "")
+	n.has(answer, `^200 .*"leave":\[\]`)
+	n.has(n.get(read, token(1)), `"activity":"Available"`)
+}

@@ -1,0 +1,167 @@
+// One person's entry, with what an administrator does in an ordinary year.
+
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { Initials } from '../../ui/Avatar.js';
+import { ConfirmButton } from '../actions.js';
+import { hasRole, request, useAnswer } from '../api.js';
+import type { Directory } from '../organisation/tenant.js';
+import { Answered, Missing, Panel, State } from '../parts.js';
+import { linkToEntry, linkToPerson } from '../place.js';
+import type { Gathered } from '../reports.js';
+import { Absences } from './Absences.js';
+import { dayText, ownerOf, setActive, type Entry, type FieldName } from './entries.js';
+import { EditButton, labels } from './Form.js';
+import { tenantOf } from './names.js';
+
+const isOut = ({ active, revoked }: Entry) => !active || !!revoked;
+
+/** Says whether a person can sign in, if that needs a word. */
+export function Standing({ entry }: { entry: Entry }) {
+  if (isOut(entry)) return <State tone="bad">Locked out</State>;
+  if (entry.expires) return <State tone="warn">Leaves on {dayText(entry.expires)}</State>;
+  return entry.source === 'claims' ? <State tone="plain">Known from sign-in</State> : null;
+}
+
+export function Person({ user }: { user: string }) {
+  const [asked, setAsked] = useState(0);
+  const tenant = tenantOf(user);
+  const answer = useAnswer(async () => {
+    const [entry, directory] = await Promise.all([
+      request<Entry>('GET', 'directory/people', { user }),
+      request<Directory>('GET', 'directory', { tenant }),
+    ]);
+    return { entry, directory };
+  }, [asked]);
+  const refresh = () => setAsked(asked + 1);
+  // A new mail address or user name gives the person a new id.
+  const onEdited = (saved?: string) =>
+    request<Entry>('GET', 'directory/people', { user }).then(refresh, async () => {
+      const { people } = await request<{ people: Entry[] }>('GET', 'directory/list', { tenant, text: saved, limit: 1 });
+      location.replace(people[0] ? linkToEntry(people[0].user) : '#people');
+    });
+  return (
+    <div class="stack">
+      <a class="small" href={`#people?tenant=${tenant}`}>
+        All people
+      </a>
+      <Answered answer={answer}>
+        {({ entry, directory }) => (
+          <>
+            <Details entry={entry} directory={directory} onEdited={(saved) => void onEdited(saved).catch(refresh)} />
+            {hasRole('full') && !isOut(entry) && <Absences entry={entry} />}
+            <SignInPanel entry={entry} onChange={refresh} />
+          </>
+        )}
+      </Answered>
+    </div>
+  );
+}
+
+function Details({ entry, directory, onEdited }: { entry: Entry; directory: Directory; onEdited: (saved?: string) => void }) {
+  const heading = useRef<HTMLHeadingElement>(null);
+  useLayoutEffect(() => heading.current!.focus(), []);
+  const owner = ownerOf(entry);
+  const values = { ...entry, groups: entry.groups.join(', '), expires: entry.expires && dayText(entry.expires) };
+  const shown = (Object.keys(labels) as FieldName[]).filter((field) => field !== 'name' && values[field]);
+  return (
+    <div class="card panel">
+      <div class="profile">
+        <span class="face">
+          <Initials name={entry.name} />
+        </span>
+        <div>
+          <h1 ref={heading} tabIndex={-1}>
+            <bdi>{entry.name}</bdi>
+          </h1>
+          <Standing entry={entry} />
+        </div>
+        <div class="line wrap">
+          {hasRole('full') && !owner && <EditButton directory={directory} entry={entry} onEnd={onEdited} />}
+          {hasRole('full') && entry.hasPhoto && (
+            <ConfirmButton
+              label="Remove the photo"
+              title={`Remove the photo of ${entry.name}?`}
+              verb="Remove"
+              act={() => request('DELETE', 'directory/photo', { user: entry.user })}
+              onEnd={() => onEdited()}
+            >
+              <p>A photo from your provider or from LDAP comes back when it is sent again.</p>
+            </ConfirmButton>
+          )}
+        </div>
+      </div>
+      <dl class="entry">
+        {shown.map((field) => (
+          <div>
+            <dt class="muted small">
+              {labels[field]} {entry.own?.includes(field) && '(set by the person)'}
+            </dt>
+            <dd>
+              <bdi>{values[field]}</bdi>
+            </dd>
+          </div>
+        ))}
+      </dl>
+      {owner && <p class="muted">These fields come from {owner}. Change them there.</p>}
+      <a href={linkToPerson(entry.user)}>Why they are shown as they are, and their devices</a>
+    </div>
+  );
+}
+
+function SignInPanel({ entry, onChange }: { entry: Entry; onChange: () => void }) {
+  const [outcome, setOutcome] = useState<Gathered>();
+  const { user, name, active, revoked, expires } = entry;
+  const owner = ownerOf(entry);
+  const unlists = hasRole('full') && !owner;
+  const lockOut = async () => {
+    const report = await request<Gathered>('PUT', 'revocations', { user, reason: 'locked out on the admin page' });
+    if (unlists) await setActive(user, false);
+    return report;
+  };
+  const letIn = async () => {
+    if (!active) await setActive(user, true, !!expires && Date.parse(expires) < Date.now() + DAY);
+    return revoked ? request<Gathered>('DELETE', 'revocations', { user }) : {};
+  };
+  const onEnd = (report?: Gathered) => {
+    setOutcome(report);
+    onChange();
+  };
+  return (
+    <Panel title="Sign-in">
+      <p role="status">{standingText(entry)}</p>
+      {outcome && <Missing report={outcome} consequence="has not confirmed this" />}
+      <div>
+        {!isOut(entry) ? (
+          <ConfirmButton label="Lock out" title={`Lock ${name} out?`} verb="Lock out" act={lockOut} onEnd={onEnd}>
+            <p>
+              They are signed out on all devices at once, and their keys end. They cannot sign in again until an
+              administrator lets them in here, whatever an import or your provider says.
+            </p>
+            <p>
+              {unlists
+                ? 'Colleagues no longer see them.'
+                : `Colleagues see them as offline until ${owner ?? 'an administrator'} deactivates them.`}{' '}
+              Their data is kept.
+            </p>
+          </ConfirmButton>
+        ) : (
+          hasRole('full') &&
+          (active || !owner) && (
+            <ConfirmButton harmless label="Let in again" title={`Let ${name} in?`} verb="Let in" act={letIn} onEnd={onEnd}>
+              <p>They can sign in, and colleagues see them. A leaving date that has come is removed.</p>
+            </ConfirmButton>
+          )
+        )}
+      </div>
+    </Panel>
+  );
+}
+
+const DAY = 86_400_000; // ms; a person's day may have begun before that of UTC
+
+function standingText(entry: Entry): string {
+  const { active, revoked, expires } = entry;
+  if (revoked) return 'They cannot sign in, because an administrator has locked them out.';
+  if (!active) return `They cannot sign in, because ${ownerOf(entry) ?? 'your list'} has them as inactive.`;
+  return expires ? `They can sign in until ${dayText(expires)} begins.` : 'They can sign in.';
+}
