@@ -34,12 +34,13 @@ type Connector interface {
 const (
 	Calendar = messages.SubjectCalendar
 	Phone    = messages.SubjectPhone
+	Teams    = messages.SubjectTeams
 )
 
 // Type is a kind of connector.
 type Type struct {
 	Name    string           // the value of the setting "type"
-	Subject string           // what the connector reads about a person: Calendar or Phone
+	Subject string           // what the connector reads about a person: Calendar, Phone or Teams
 	Links   bool             // the connector reads the links that people paste
 	New     func() Connector // returns a connector with the default settings
 }

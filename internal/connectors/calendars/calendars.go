@@ -65,6 +65,11 @@ func (a *Account) equal(b *Account) bool {
 		slices.Equal(a.Addresses, b.Addresses) && a.Added.Equal(b.Added)
 }
 
+// Has reports whether a mail address is one of the person's.
+func (a *Account) Has(address string) bool {
+	return slices.ContainsFunc(a.Addresses, func(own string) bool { return strings.EqualFold(own, address) })
+}
+
 // zone returns the person's time zone, or nil if it is unknown.
 func (a *Account) zone() *time.Location {
 	if a.TimeZone == "" {
@@ -85,6 +90,9 @@ func AccountOf(p client.Person) Account {
 	}
 	if p.Account != nil {
 		a.Login, a.Addresses = p.Account.Login, append(a.Addresses, p.Account.Addresses...)
+	}
+	if strings.Contains(a.Login, "@") && !a.Has(a.Login) {
+		a.Addresses = append(a.Addresses, a.Login)
 	}
 	return a
 }
@@ -130,6 +138,9 @@ type Source interface {
 type NoCalendarError string
 
 func (e NoCalendarError) Error() string { return string(e) }
+
+// ErrNotYet means that the source will soon be able to read a calendar. The read is repeated, and is no problem.
+var ErrNotYet = errors.New("the calendar cannot be read yet")
 
 // errNoLocation is the result for an account without a Location, for which no source is asked.
 const errNoLocation = NoCalendarError("the directory lacks the mail address or user name by which the calendar is found")

@@ -11,7 +11,7 @@ import (
 	"rollcall/client"
 	"rollcall/internal/base/pause"
 	"rollcall/internal/connectors"
-	"rollcall/internal/connectors/calendars/remote"
+	"rollcall/internal/connectors/remote"
 	"rollcall/messages"
 )
 
@@ -131,6 +131,10 @@ func (r *refresher) accept(ctx context.Context, it *item, reading *Reading) erro
 // reject handles a failed read. It returns the problem to report, which is nil while the read is only briefly delayed.
 func (r *refresher) reject(ctx context.Context, j *job, it *item, err error) error {
 	s, now := &it.state, time.Now()
+	if errors.Is(err, ErrNotYet) {
+		s.throttled, j.notBefore = true, now.Add(minPause)
+		return nil
+	}
 	if asked, throttled := remote.Throttled(err); throttled {
 		r.metrics.reads.WithLabelValues("throttled").Inc()
 		return r.throttle(j, it, asked, err)

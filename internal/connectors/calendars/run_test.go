@@ -15,8 +15,8 @@ import (
 	"rollcall/internal/base/pause"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars/calendartest"
-	"rollcall/internal/connectors/calendars/remote"
 	"rollcall/internal/connectors/classify"
+	"rollcall/internal/connectors/remote"
 	"rollcall/presence"
 )
 

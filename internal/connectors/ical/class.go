@@ -82,8 +82,9 @@ func (r *reader) attendanceOf(e *event) (role classify.Role, answer string) {
 		case kind == "ROOM" || kind == "RESOURCE":
 		case r.isOwner(e.calendar, address) || r.isOwner(e.calendar, plainAddress(p.parameter("EMAIL"))):
 			// The owner may be listed under several addresses, and have answered under one.
-			if listed = true; !organizes && (answer == "" || answer == "NEEDS-ACTION") {
-				answer = cmp.Or(strings.ToUpper(p.parameter("PARTSTAT")), "NEEDS-ACTION")
+			given := cmp.Or(strings.ToUpper(p.parameter("PARTSTAT")), "NEEDS-ACTION")
+			if listed = true; !organizes && (answer == "" || answer == "NEEDS-ACTION" || given == "DECLINED") {
+				answer = given
 			}
 		case organizes:
 			organizer = address

@@ -7,6 +7,7 @@ import (
 	"rollcall/internal/connectors/calendars/links"
 	"rollcall/internal/connectors/calendars/microsoft"
 	"rollcall/internal/connectors/sip"
+	"rollcall/internal/connectors/teams"
 )
 
 // connectorTypes are the values that the setting "type" of a connector can have.
@@ -17,4 +18,5 @@ var connectorTypes = []connectors.Type{
 	microsoft.Type,
 	google.Type,
 	sip.Type,
+	teams.Type,
 }

@@ -13,7 +13,7 @@ import (
 	"rollcall/client"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
+	"rollcall/internal/connectors/remote"
 )
 
 // Type describes the connector.

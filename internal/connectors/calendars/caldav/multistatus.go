@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/internal/connectors/calendars/remote"
+	"rollcall/internal/connectors/remote"
 )
 
 // The bodies of the requests that go-webdav cannot make. It does not ask for a calendar's owner or tag, and it returns

@@ -14,8 +14,8 @@ import (
 	"github.com/emersion/go-webdav/caldav"
 
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
 	"rollcall/internal/connectors/ical"
+	"rollcall/internal/connectors/remote"
 )
 
 const (

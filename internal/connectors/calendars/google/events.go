@@ -6,27 +6,33 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"rollcall/internal/base/parse"
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
 	"rollcall/internal/connectors/classify"
+	"rollcall/internal/connectors/remote"
 )
 
-// maxPages is the maximum number of pages of one person's events. A page has up to 250.
-const maxPages = 8
+// The limits of one person's read. A page has up to 250 events, and may have none.
+const (
+	maxEvents = 2000
+	maxPages  = 64
+)
 
 // eventFields selects the fields of event.
-const eventFields = "eventType,status,summary,transparency,start,end,organizer(self),attendees(self,organizer,resource,responseStatus)"
+const eventFields = "eventType,status,summary,transparency,start,end,organizer(self),focusTimeProperties(chatStatus)," +
+	"attendees(self,email,organizer,resource,responseStatus)"
 
 type event struct {
 	EventType, Status, Summary, Transparency string
 	Start, End                               eventTime
 	Organizer                                struct{ Self bool }
+	FocusTimeProperties                      struct{ ChatStatus string }
 	Attendees                                []struct {
 		Self, Organizer, Resource bool
-		ResponseStatus            string
+		Email, ResponseStatus     string
 	}
 }
 
@@ -48,56 +54,63 @@ func (t eventTime) in(zone string) (time.Time, error) {
 }
 
 // convert describes the event to the rules, and reports whether its times are readable. zone is the calendar's.
-func (e *event) convert(zone string) (classify.Event, bool) {
+func (e *event) convert(zone string, owner *calendars.Account) (classify.Event, bool) {
 	start, startErr := e.Start.in(zone)
 	end, endErr := e.End.in(zone)
 	out, others := classify.Event{Start: start, End: end, Title: e.Summary}, 0
+	var answers []string // one for each address under which the owner is invited
 	for _, a := range e.Attendees {
-		if a.Self {
-			out.Declined, out.Unanswered = a.ResponseStatus == "declined", a.ResponseStatus == "needsAction"
+		if a.Self || owner.Has(a.Email) {
+			answers = append(answers, a.ResponseStatus)
 		} else if !a.Organizer && !a.Resource {
 			others++
 		}
 	}
+	out.Declined = slices.Contains(answers, "declined")
+	out.Unanswered = len(answers) > 0 && !slices.ContainsFunc(answers, func(a string) bool { return a != "needsAction" })
 	out.Role = classify.RoleOf(e.Organizer.Self || len(e.Attendees) == 0, others)
 	switch {
 	case e.EventType == "outOfOffice":
 		out.ShowAs = classify.AsOutOfOffice
+	case e.Transparency == "transparent", e.FocusTimeProperties.ChatStatus == "available": // a task has the type focusTime too
+		out.ShowAs = classify.AsFree
 	case e.EventType == "focusTime":
 		out.ShowAs = classify.AsFocus
-	case e.Transparency == "transparent":
-		out.ShowAs = classify.AsFree
 	}
 	return out, startErr == nil && endErr == nil
 }
 
 // readEvents reads a person's primary calendar, without its birthdays and working locations.
-func (s *source) readEvents(ctx context.Context, w calendars.Window, address string) (*calendars.Reading, error) {
+func (s *source) readEvents(ctx context.Context, w calendars.Window, owner *calendars.Account) (*calendars.Reading, error) {
 	query := url.Values{
 		"eventTypes": {"default", "fromGmail", "outOfOffice", "focusTime"}, "singleEvents": {"true"}, "maxResults": {"250"},
 		"timeMin": {w.From.Format(time.RFC3339)}, "timeMax": {w.To.Format(time.RFC3339)},
 		"fields": {"nextPageToken,timeZone,items(" + eventFields + ")"},
 	}
-	reading := &calendars.Reading{}
+	reading, events, skipped := &calendars.Reading{}, 0, 0
 	for range maxPages {
 		var page struct {
 			NextPageToken, TimeZone string
 			Items                   []event
 		}
-		if err := s.client.JSON(ctx, s.tokenOf(address), s.api+"/calendars/primary/events?"+query.Encode(), nil, &page); err != nil {
+		if err := s.client.JSON(ctx, s.tokenOf(owner.Location), s.api+"/calendars/primary/events?"+query.Encode(), nil, &page); err != nil {
 			return nil, err
 		}
 		for _, item := range page.Items {
-			switch e, readable := item.convert(page.TimeZone); {
+			switch e, readable := item.convert(page.TimeZone, owner); {
 			case item.Status == "cancelled":
 			case !readable:
-				return nil, remote.ErrMalformed
+				skipped++
+				reading.Warning = fmt.Errorf("events that were skipped because their times are unreadable: %d", skipped)
 			default:
 				reading.Entries = append(reading.Entries, s.Entries(e)...)
 			}
 		}
 		if page.NextPageToken == "" {
 			return reading, nil
+		}
+		if events += len(page.Items); events >= maxEvents {
+			return nil, fmt.Errorf("the calendar has more than %d events", maxEvents)
 		}
 		query.Set("pageToken", page.NextPageToken)
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
 	"rollcall/internal/connectors/classify"
+	"rollcall/internal/connectors/remote"
 )
 
 // maxFailures is the number of single calendars that must fail in a row for Google to count as down.

@@ -19,7 +19,7 @@ import (
 
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
+	"rollcall/internal/connectors/remote"
 )
 
 // Type describes the connector.
@@ -101,7 +101,7 @@ func (s *source) Fetch(ctx context.Context, w calendars.Window, requests []calen
 	if !s.StatusEvents {
 		return s.fetchBusy(ctx, w, requests)
 	}
-	reading, err := s.readEvents(ctx, w, requests[0].Location)
+	reading, err := s.readEvents(ctx, w, &requests[0].Account)
 	if !notAllowed(err) {
 		return []calendars.Result{{Reading: reading, Err: err}}
 	}

@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,6 +28,7 @@ import (
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/messages"
 )
 
 type object = map[string]any
@@ -193,19 +195,20 @@ func (g *service) freeBusy(r *http.Request, subject string) object {
 	return object{"kind": "calendar#freeBusy", "calendars": all}
 }
 
-// list returns two events on a page. As the documentation allows, the first page is empty.
+// list returns two events on a page. As the documentation allows, the first nine pages are empty.
 func (g *service) list(r *http.Request, subject string) object {
 	q := r.URL.Query()
-	if q.Get("singleEvents") != "true" || !slices.Contains(q["eventTypes"], "default") || !strings.Contains(q.Get("fields"), "nextPageToken") {
+	if q.Get("singleEvents") != "true" || !slices.Contains(q["eventTypes"], "default") ||
+		!regexp.MustCompile(`nextPageToken.*transparency.*chatStatus.*attendees\(.*email`).MatchString(q.Get("fields")) {
 		g.t.Errorf("events are listed with %v", q)
 	}
 	events := g.events[subject]
-	from, err := strconv.Atoi(q.Get("pageToken"))
-	to := min(from+2, len(events))
-	if err != nil {
-		to = 0
+	if token := q.Get("pageToken"); strings.Trim(token, "+") == "" && len(token) < 9 {
+		return object{"nextPageToken": token + "+"}
 	}
-	page := object{"timeZone": "Asia/Tokyo", "items": events[from:to]}
+	from, _ := strconv.Atoi(strings.Trim(q.Get("pageToken"), "+"))
+	to := min(from+2, len(events))
+	page := object{"timeZone": "GMT+09:00", "items": events[from:to]}
 	if to < len(events) {
 		page["nextPageToken"] = strconv.Itoa(to)
 	}
@@ -250,6 +253,22 @@ func TestEvents(t *testing.T) {
 	r.AwaitCalendar("u1", "Meeting 1..2, OutOfOffice 24..48")
 }
 
+func TestPeopleWhoSayThatTheyAreFree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, c, list := newService(t, "https://google.test", 1)
+		task, open, quiet := g.event("focusTime", 0, 1), g.event("focusTime", 2, 3), g.event("focusTime", 4, 5)
+		declined, unreadable := g.event("default", 6, 7), g.event("default", 8, 9)
+		task["transparency"], unreadable["start"] = "transparent", object{"date": "soon"}
+		open["focusTimeProperties"], quiet["focusTimeProperties"] = object{"chatStatus": "available"}, object{"chatStatus": "doNotDisturb"}
+		declined["attendees"] = []object{{"self": true, "responseStatus": "needsAction"}, {"email": "Second@example.com", "responseStatus": "declined"}}
+		list[0].Account = &messages.AccountJSON{Addresses: []string{"second@example.com"}}
+		c.StatusEvents, g.events["u0@example.com"] = true, []object{task, open, quiet, declined, unreadable}
+		r := g.start(c, list)
+		r.AwaitCalendar("u0", "Focus 4..5")
+		r.AwaitProblem("u0", "partial: events that were skipped")
+	})
+}
+
 func TestBatchesTokensAndErrorsOfSinglePeople(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, c, list := newService(t, "https://google.test", 150)
@@ -281,7 +300,7 @@ func TestEventsThatCannotBeRead(t *testing.T) {
 		r.AwaitCalendar("u0", "Focus 0..1")
 		for want, fault := range map[string]http.HandlerFunc{
 			"500 Internal Server Error (backendError)": refusal(http.StatusInternalServerError, "backendError"),
-			"more than 8 pages": func(w http.ResponseWriter, _ *http.Request) {
+			"more than 64 pages": func(w http.ResponseWriter, _ *http.Request) {
 				answer(w, http.StatusOK, object{"nextPageToken": "again"})
 			},
 		} {

@@ -18,8 +18,8 @@ import (
 	"rollcall/internal/base/outbound"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
 	"rollcall/internal/connectors/ical"
+	"rollcall/internal/connectors/remote"
 	"rollcall/messages"
 )
 
@@ -55,7 +55,7 @@ func (c *Connector) Run(ctx context.Context, env *connectors.Env) error {
 }
 
 func accountOf(link client.CalendarLink) calendars.Account {
-	a := calendars.AccountOf(client.Person{User: link.User, Mail: link.Mail, TimeZone: link.TimeZone})
+	a := calendars.AccountOf(client.Person{User: link.User, Mail: link.Mail, TimeZone: link.TimeZone, Account: link.Account})
 	a.Link, a.Added = link.ID, link.Added
 	a.Location, _, _ = strings.Cut(link.URL, "#")
 	if u, err := url.Parse(a.Location); err == nil {

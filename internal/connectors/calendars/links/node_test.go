@@ -121,9 +121,14 @@ func TestAPersonWhoIsRemovedOrErasedLeavesNothing(t *testing.T) {
 	app, err := client.NewAPI(client.Config{Server: n.URL, Token: client.StaticToken(n.App(t)), HTTP: web})
 	must(app, err)
 	operate("PUT", "directory?enabled=true", "")
-	operate("POST", "directory/import", "objectId,displayName,mail\n"+strings.TrimPrefix(user, "8:orgid:")+",Alice,alice@example.com")
+	operate("POST", "directory/import", "objectId,displayName,mail,Other addresses\n"+strings.TrimPrefix(user, "8:orgid:")+",Alice,alice@example.com,a.smith@example.com")
 	link, err := alice.Connectors().AddLink(t.Context(), "https://calendar.example.com/a.ics")
 	must(link, err)
+	parts, err := clusterdata.Of(n.Front.Actors).Connectors.LinkParts(devissuer.HomeTenant, n.Front.Directory.Of(devissuer.HomeTenant), nil)
+	must(parts, err)
+	if a := accountOf(parts[0].Links[0]); !a.Has("a.smith@example.com") {
+		t.Errorf("the connector knows the addresses %q", a.Addresses)
+	}
 	operate("DELETE", "directory/people?user=alice", "")
 	if parts, err := clusterdata.Of(n.Front.Actors).Connectors.LinkParts(devissuer.HomeTenant, n.Front.Directory.Of(devissuer.HomeTenant), nil); len(parts) > 0 || err != nil {
 		t.Errorf("after the removal from the directory, the links are %v, %v", parts, err)

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -43,12 +44,15 @@ type graph struct {
 	bad           http.HandlerFunc // answers every request about u0
 	fault         http.HandlerFunc // answers in place of getSchedule
 	calls         []time.Time
+	running       map[string]int // requests by mailbox
+	borrowedTime  time.Duration  // how long a schedule of a mailbox on the premises takes
+	viewStatus    int            // of every calendar view, if not 0
 }
 
 func newGraph(t *testing.T, url string, people int) (*graph, *Connector, []client.Person) {
 	g := &graph{
 		t: t, base: calendartest.Base(), url: url, secret: calendartest.Secret, replies: object{"status": "disabled"}, repliesStatus: http.StatusOK,
-		tokens: map[string]time.Time{}, mailboxes: map[string][]object{}, failing: map[string]string{},
+		tokens: map[string]time.Time{}, mailboxes: map[string][]object{}, failing: map[string]string{}, running: map[string]int{},
 	}
 	var list []client.Person
 	for i := range people {
@@ -101,6 +105,12 @@ func (g *graph) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if mailbox, _, ok := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1.0/users/"), "/"); ok && mailbox != "" {
+		if g.running[mailbox]++; g.running[mailbox] > 4 {
+			g.t.Errorf("%s gets more than four requests at once", mailbox)
+		}
+		defer func() { g.running[mailbox]-- }()
+	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /example.com/oauth2/v2.0/token", g.token)
 	mux.HandleFunc("POST /v1.0/users/{mailbox}/calendar/getSchedule", g.getSchedule)
@@ -114,6 +124,10 @@ func (g *graph) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // calendarView returns the selected fields of one event on each page.
 func (g *graph) calendarView(w http.ResponseWriter, r *http.Request) {
 	q, selected := r.URL.Query(), object{}
+	if g.viewStatus != 0 {
+		refuse(w, g.viewStatus, "UnknownError")
+		return
+	}
 	if len(g.events) == 0 || !q.Has("startDateTime") || !q.Has("endDateTime") {
 		refuse(w, http.StatusBadRequest, "ErrorInvalidParameter")
 		return
@@ -168,8 +182,13 @@ func (g *graph) getSchedule(w http.ResponseWriter, r *http.Request) {
 	case len(request.Schedules) > 20 || days < 14 || days >= 42 || request.AvailabilityViewInterval > 1440:
 		refuse(w, http.StatusBadRequest, "ErrorInvalidRequest")
 	default:
+		if request.Schedules[0] != name {
+			g.mu.Unlock()
+			time.Sleep(g.borrowedTime)
+			g.mu.Lock()
+		}
 		var value []object
-		for _, address := range request.Schedules {
+		for _, address := range slices.Backward(request.Schedules) {
 			value = append(value, g.schedule(address))
 		}
 		answer(w, http.StatusOK, object{"value": value})
@@ -193,7 +212,7 @@ func inGraph(t *testing.T, people int, test func(*testing.T, *graph, *Connector,
 	synctest.Test(t, func(t *testing.T) {
 		g, c, list := newGraph(t, "https://graph.test", people)
 		s, settings := c.newSource(), c.Settings
-		s.client.HTTP.Transport = calendartest.Transport(g.ServeHTTP)
+		s.graph.Client.HTTP.Transport = calendartest.Transport(g.ServeHTTP)
 		test(t, g, c, calendartest.Start(t, g.base, func(ctx context.Context, env *connectors.Env) error {
 			return calendars.Run(ctx, env, settings, s, env.People(ctx, ""), calendars.AccountOf)
 		}), list)
@@ -261,6 +280,50 @@ func TestRequestIsAddressedToAMailboxThatExists(t *testing.T) {
 		r.AwaitCalendar("u1", "Meeting 1..2")
 		r.AwaitProblem("u1", "none")
 		r.AwaitProblem("guest", "has no mailbox")
+	})
+}
+
+func TestManyPeopleAreReadThroughOneMailbox(t *testing.T) {
+	inGraph(t, 300, func(t *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+		g.principals, g.borrowedTime = map[string]string{}, 2*time.Second
+		for i := range list {
+			if i != 200 {
+				g.principals[fmt.Sprintf("u%d@example.com", i)] = ""
+			}
+		}
+		g.bad = func(w http.ResponseWriter, r *http.Request) {
+			if strings.Contains(strings.ToLower(r.URL.Path), "u0@") {
+				refuse(w, http.StatusNotFound, "MailboxNotEnabledForRESTAPI")
+			} else {
+				refuse(w, http.StatusGatewayTimeout, "UnknownError")
+			}
+		}
+		r.People <- list
+		time.Sleep(100 * time.Second)
+		for i := 1; i < len(list); i++ {
+			if got := r.Calendar(list[i].User); got != fmt.Sprintf("Meeting %d..%d", i, i+1) && i < 280 {
+				t.Fatalf("person %d has %q, and the problem %s", i, got, r.Problem(list[i].User))
+			}
+		}
+		if r.AwaitProblem("u0", "504"); strings.Contains(r.Output(), "has no mailbox") {
+			t.Error("somebody was told that they have no mailbox")
+		}
+	})
+}
+
+func TestFailedCalendarViewKeepsTheRolesAndTheRest(t *testing.T) {
+	inGraph(t, 1, func(_ *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+		leave := g.item("free", 24, 48)
+		leave["subject"], leave["isOrganizer"] = "Vacation", true
+		g.mailboxes["u0@example.com"], g.events = []object{leave}, []object{leave}
+		r.People <- list
+		r.AwaitCalendar("u0", "OutOfOffice 24..48")
+		g.change(func() {
+			g.viewStatus, g.mailboxes["u0@example.com"] = http.StatusGatewayTimeout, []object{g.item("busy", 1, 2), leave}
+		})
+		time.Sleep(2 * calendars.DefaultInterval)
+		r.AwaitCalendar("u0", "Meeting 1..2, OutOfOffice 24..48")
+		r.AwaitProblem("u0", "partial: the titles of new events are not read: 504")
 	})
 }
 

@@ -12,8 +12,8 @@ import (
 	"rollcall/client"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
 	"rollcall/internal/connectors/classify"
+	"rollcall/internal/connectors/remote"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -23,17 +23,16 @@ var errRepliesForbidden = connectors.WithCode(messages.ProblemNeedsPermission,
 
 // addReplies adds the time of a mailbox's automatic replies to a reading. After a fault it adds what the last reading
 // had, and returns the fault.
-func (s *source) addReplies(ctx context.Context, mailbox string, w calendars.Window, reading, last *calendars.Reading) error {
+func (s *source) addReplies(ctx context.Context, mailbox string, w calendars.Window, reading *calendars.Reading, kept *memory) error {
 	replies, err := s.replies(ctx, mailbox, w)
 	if remote.HasStatus(err, http.StatusForbidden) {
+		kept.replies = nil
 		return errRepliesForbidden
 	}
 	if err != nil {
-		if err = fmt.Errorf("automatic replies are not read: %w", err); last != nil {
-			replies, _ = last.State.([]client.Entry)
-		}
+		replies, err = kept.replies, fmt.Errorf("automatic replies are not read: %w", err)
 	}
-	reading.State = replies
+	kept.replies = replies
 	// Replies without an end would hide the return date of leave that is in the calendar too.
 	now := time.Now()
 	onLeave := slices.ContainsFunc(reading.Entries, func(e client.Entry) bool {
@@ -54,7 +53,7 @@ func (s *source) replies(ctx context.Context, mailbox string, w calendars.Window
 		Status                                       string
 		ScheduledStartDateTime, ScheduledEndDateTime dateTime
 	}
-	if err := s.client.JSON(ctx, &s.token, mailbox+"/mailboxSettings/automaticRepliesSetting", nil, &setting); err != nil {
+	if err := s.graph.JSON(ctx, mailbox+"/mailboxSettings/automaticRepliesSetting", nil, &setting); err != nil {
 		return nil, err
 	}
 	start, startErr := setting.ScheduledStartDateTime.time()

@@ -3,6 +3,8 @@ package microsoft
 import (
 	"context"
 	"errors"
+	"fmt"
+	"hash/maphash"
 	"net/url"
 	"slices"
 	"strings"
@@ -42,7 +44,7 @@ func (e *event) role(owner calendars.Account) classify.Role {
 	for _, a := range e.Attendees {
 		switch address := a.EmailAddress.Address; {
 		case a.Type == "resource" || strings.EqualFold(address, e.Organizer.EmailAddress.Address):
-		case !e.IsOrganizer && address != "" && (strings.EqualFold(address, owner.Location) || strings.EqualFold(address, owner.Login)):
+		case !e.IsOrganizer && owner.Has(address):
 			named = true
 		default:
 			others++
@@ -54,25 +56,44 @@ func (e *event) role(owner calendars.Account) classify.Role {
 	return classify.RoleOf(e.IsOrganizer, others)
 }
 
+// standing is the owner's role in an event, and their answer.
+type standing struct {
+	role                 classify.Role
+	declined, unanswered bool
+}
+
+var eventSeed = maphash.MakeSeed()
+
 // addRoles adds the owner's role and answer to the events of a schedule, if the rules need them. An event whose role
-// stays unknown loses its title, because it may be a colleague's invitation. mailbox may be empty.
-func (s *source) addRoles(ctx context.Context, owner calendars.Account, mailbox string, w calendars.Window, events []classify.Event) (err error) {
+// stays unknown loses its title, because it may be a colleague's invitation. mailbox may be empty. After a fault it adds
+// the roles of the last reading, and returns the fault.
+func (s *source) addRoles(ctx context.Context, owner calendars.Account, mailbox string, w calendars.Window, events []classify.Event, kept *memory) (err error) {
 	var view map[string][]event
 	if mailbox != "" && slices.ContainsFunc(events, func(e classify.Event) bool { return s.NeedsRole(e.Title) }) {
-		if view, err = s.calendarView(ctx, mailbox, w); err != nil && !unusableMailbox(err) {
-			return err
+		if view, err = s.calendarView(ctx, mailbox, w); unusableMailbox(err) {
+			err = nil
+		} else if err != nil {
+			err = fmt.Errorf("the titles of new events are not read: %w", err)
 		}
 	}
+	roles := map[uint64]standing{}
 	for i := range events {
 		e := &events[i]
+		key := maphash.String(eventSeed, fmt.Sprint(e.Start.Unix(), e.End.Unix(), " ", e.Title))
+		is, known := kept.roles[key]
 		if found := closest(view[e.Title], e); found != nil {
 			answer := found.ResponseStatus.Response
-			e.Role, e.Declined, e.Unanswered = found.role(owner), answer == "declined", answer == "notResponded" || answer == "none"
-		} else {
+			is = standing{found.role(owner), answer == "declined", answer == "notResponded" || answer == "none"}
+		} else if !known || err == nil {
 			e.Title = ""
+			continue
+		}
+		if e.Role, e.Declined, e.Unanswered = is.role, is.declined, is.unanswered; s.NeedsRole(e.Title) {
+			roles[key] = is
 		}
 	}
-	return nil
+	kept.roles = roles
+	return err
 }
 
 // closest returns the event whose times are nearest to e's, or nil. A schedule has no ids, and its times may differ for
@@ -95,14 +116,14 @@ func (s *source) calendarView(ctx context.Context, mailbox string, w calendars.W
 	}.Encode()
 	view := map[string][]event{}
 	for pages := 0; next != ""; pages++ {
-		if pages == maxPages || !strings.HasPrefix(next, s.graph+"/") { // the token must go to no other server
+		if pages == maxPages || !strings.HasPrefix(next, s.graph.URL+"/") { // the token must go to no other server
 			return nil, errLongView
 		}
 		var page struct {
 			Value []event
 			Next  string `json:"@odata.nextLink"`
 		}
-		if err := s.client.JSON(ctx, &s.token, next, nil, &page); err != nil {
+		if err := s.graph.JSON(ctx, next, nil, &page); err != nil {
 			return nil, err
 		}
 		for _, e := range page.Value {

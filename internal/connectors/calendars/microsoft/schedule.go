@@ -11,30 +11,42 @@ import (
 
 	"rollcall/internal/base/parse"
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
 	"rollcall/internal/connectors/classify"
+	"rollcall/internal/connectors/remote"
 )
 
 var errOmitted = errors.New("the answer of Microsoft 365 omits this person")
 
-// getSchedule asks the mailbox at a URL for the schedule of an address.
-func (s *source) getSchedule(ctx context.Context, mailbox, address string, w calendars.Window) ([]scheduleItem, error) {
+// getSchedules asks the mailbox at a URL for the schedules of some addresses.
+func (s *source) getSchedules(ctx context.Context, mailbox string, addresses []string, w calendars.Window) (schedules, error) {
+	for i := range addresses {
+		addresses[i] = strings.ToLower(addresses[i])
+	}
 	request := map[string]any{
-		"schedules": []string{strings.ToLower(address)},
+		"schedules": addresses,
 		"startTime": dateTime{w.From.UTC().Format(timeLayout), "UTC"},
 		"endTime":   dateTime{w.To.UTC().Format(timeLayout), "UTC"},
 		// The connector does not use the availability view in the answer. The longest possible interval, a day, keeps
 		// that view short.
 		"availabilityViewInterval": 1440,
 	}
-	var answer struct{ Value []schedule }
-	if err := s.client.JSON(ctx, &s.token, mailbox+"/calendar/getSchedule", request, &answer); err != nil {
-		return nil, err
+	var answer struct{ Value schedules }
+	err := s.graph.JSON(ctx, mailbox+"/calendar/getSchedule", request, &answer)
+	if len(addresses) == 1 && len(answer.Value) == 1 { // whichever way the answer writes the address
+		answer.Value[0].ScheduleID = addresses[0]
 	}
-	if len(answer.Value) != 1 {
+	return answer.Value, err
+}
+
+type schedules []schedule
+
+// of returns the items of one address.
+func (all schedules) of(address string) ([]scheduleItem, error) {
+	i := slices.IndexFunc(all, func(s schedule) bool { return strings.EqualFold(s.ScheduleID, address) })
+	if i < 0 {
 		return nil, errOmitted
 	}
-	return answer.Value[0].items()
+	return all[i].items()
 }
 
 const timeLayout = "2006-01-02T15:04:05"
@@ -55,6 +67,7 @@ func (d dateTime) time() (time.Time, error) {
 
 // schedule is Graph's resource scheduleInformation.
 type schedule struct {
+	ScheduleID    string
 	ScheduleItems []scheduleItem
 	Error         *struct{ ResponseCode string }
 }

@@ -9,18 +9,25 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"time"
 
+	"rollcall/client"
 	"rollcall/internal/connectors/calendars"
-	"rollcall/internal/connectors/calendars/remote"
+	"rollcall/internal/connectors/entra"
+	"rollcall/internal/connectors/remote"
 )
 
 type source struct {
 	*Connector
-	graph   string // the base URL of Graph, without a version
-	client  *remote.Client
-	token   remote.Token
-	working atomic.Pointer[string] // the URL of the mailbox that has answered last
+	graph   *entra.Graph
+	lenders lenders
+	started time.Time
+}
+
+// memory is the State of a reading. It stands in for the optional requests when they fail.
+type memory struct {
+	replies []client.Entry
+	roles   map[uint64]standing // by the hash of an event
 }
 
 const errNoMailbox = calendars.NoCalendarError("Microsoft 365 has no mailbox with this person's address")
@@ -39,9 +46,13 @@ func (s *source) read(ctx context.Context, w calendars.Window, r calendars.Reque
 	if err != nil {
 		return nil, err
 	}
-	events, reading := eventsOf(items), &calendars.Reading{}
-	if err := s.addRoles(ctx, r.Account, mailbox, w, events); err != nil {
-		return nil, err
+	events, kept := eventsOf(items), &memory{}
+	if r.Last != nil {
+		*kept = *r.Last.State.(*memory)
+	}
+	reading := &calendars.Reading{State: kept, Warning: s.addRoles(ctx, r.Account, mailbox, w, events, kept)}
+	if _, throttled := remote.Throttled(reading.Warning); throttled {
+		return nil, reading.Warning
 	}
 	if reading.Entries = s.Entries(events...); len(events) < len(items) {
 		reading.Warning = fmt.Errorf("events that were skipped because their times are unreadable: %d", len(items)-len(events))
@@ -51,7 +62,7 @@ func (s *source) read(ctx context.Context, w calendars.Window, r calendars.Reque
 	case mailbox == "":
 		reading.Warning = cmp.Or(reading.Warning, errOnlyFreeBusy)
 	default:
-		err := s.addReplies(ctx, mailbox, w, reading, r.Last)
+		err := s.addReplies(ctx, mailbox, w, reading, kept)
 		if _, throttled := remote.Throttled(err); throttled {
 			return nil, err
 		}
@@ -70,19 +81,21 @@ func (s *source) findSchedule(ctx context.Context, w calendars.Window, a calenda
 		names = slices.Insert(names, 0, a.Login)
 	}
 	for _, name := range names {
-		own := s.graph + "/v1.0/users/" + url.PathEscape(name)
-		if items, err = s.getSchedule(ctx, own, a.Location, w); err == nil {
-			s.working.Store(&own)
+		own := s.graph.URL + "/v1.0/users/" + url.PathEscape(name)
+		var found schedules
+		if found, err = s.getSchedules(ctx, own, []string{a.Location}, w); err == nil {
+			if items, err = found.of(a.Location); err == nil {
+				s.lenders.offer(own)
+			}
 		}
 		if !unusableMailbox(err) || remote.HasStatus(err, http.StatusForbidden) {
 			return items, own, err
 		}
 	}
-	if other := s.working.Load(); other != nil {
-		items, err = s.getSchedule(ctx, *other, a.Location, w)
-	}
-	if unusableMailbox(err) && remote.HasStatus(err, http.StatusNotFound) {
-		err = errNoMailbox
+	if items, err = s.borrow(ctx, a.Location, w); errors.Is(err, errNoLender) {
+		if err = errNoMailbox; time.Since(s.started) < lenderSearch {
+			err = calendars.ErrNotYet
+		}
 	}
 	return items, "", err
 }

@@ -1,4 +1,4 @@
-// Package remote makes the HTTP requests of the calendar connectors.
+// Package remote makes the HTTP requests of the connectors.
 //
 // It owns the limits on time, size and memory, and the access tokens. Its errors never quote a URL or the text of an
 // answer, because those may hold a secret or a title. It retries only a request whose token was refused.

@@ -1,0 +1,270 @@
+package teams
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"rollcall/client"
+	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/internal/testkit"
+	"rollcall/messages"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// world runs connectors in virtual time, against a stand-in for a node that keeps sessions for five minutes.
+type world struct {
+	*service
+	lists []chan []client.Person
+
+	nodeMu   sync.Mutex
+	sessions map[string]session // by user
+	changes  int                // publishes that a watcher would notice
+	renewals []time.Time
+	refusal  string
+}
+
+type session struct {
+	pair    string
+	expires time.Time
+}
+
+func (w *world) publish(out http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/v1/publish" {
+		http.NotFound(out, r)
+		return
+	}
+	body, _ := io.ReadAll(r.Body)
+	var s struct{ Source, Key, User, Availability, Activity string }
+	if _ = json.Unmarshal(body, &s); s.Source != "app" || s.Key != "teams" || strings.Contains(string(body), calendartest.Secret) {
+		w.t.Errorf("the node gets %s", body)
+	}
+	before, next := w.shown(s.User), session{strings.Trim(s.Availability+"/"+s.Activity, "/"), time.Now().Add(5 * time.Minute)}
+	w.nodeMu.Lock()
+	defer w.nodeMu.Unlock()
+	if w.refusal != "" {
+		answer(out, http.StatusConflict, object{"error": object{"code": w.refusal, "message": "refused"}})
+		return
+	}
+	if strings.Contains(string(body), `"clear":true`) {
+		next = session{}
+	}
+	if w.sessions[s.User] = next; before == next.pair {
+		w.renewals = append(w.renewals, time.Now())
+	} else {
+		w.changes++
+	}
+	answer(out, http.StatusOK, object{})
+}
+
+func (w *world) shown(user string) string {
+	w.nodeMu.Lock()
+	defer w.nodeMu.Unlock()
+	if s := w.sessions[user]; time.Now().Before(s.expires) {
+		return s.pair
+	}
+	return ""
+}
+
+func (w *world) want(n int, pair string) {
+	w.t.Helper()
+	if got := w.shown(mri(n)); got != pair {
+		w.t.Errorf("person %d is shown as %q, want %q", n, got, pair)
+	}
+}
+
+// start runs one more process until the test ends, or until stop is called.
+func (w *world) start(findBy string) (m *mirror, stop func()) {
+	api, err := client.NewAPI(client.Config{Server: "http://127.0.0.1:1", Token: client.StaticToken("key"), HTTP: &http.Client{Transport: calendartest.Transport(w.publish)}})
+	testkit.Must(w.t, err)
+	m, lists := w.mirror(api), make(chan []client.Person, 1)
+	m.FindBy, m.env.People = findBy, func(context.Context, string) <-chan []client.Person { return lists }
+	w.lists = append(w.lists, lists)
+	ctx, stop := context.WithCancel(w.t.Context())
+	done := make(chan struct{})
+	go func() { m.run(ctx); close(done) }()
+	w.t.Cleanup(func() { <-done })
+	return m, stop
+}
+
+func (w *world) list(people []client.Person) {
+	for _, lists := range w.lists {
+		lists <- people
+	}
+	synctest.Wait()
+}
+
+// available returns so many people, who are available in Teams.
+func (w *world) available(n int) (people []client.Person) {
+	for i := range n {
+		people = append(people, client.Person{User: mri(i)})
+		w.set(guid(i), "Available/Available")
+	}
+	return people
+}
+
+func wait(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func inWorld(t *testing.T, test func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) { test(t, &world{service: newService(t), sessions: map[string]session{}}) })
+}
+
+func TestThreeRequestsARoundAndOneBadID(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m, _ := w.start(byID)
+		people := w.available(1301)
+		w.set(guid(7), "Busy/InACall")
+		w.list(append(people, client.Person{User: "name:ada"}))
+		if w.want(7, "Busy/InACall"); len(w.polls) != 3 || w.changes != 1301 {
+			t.Fatalf("%d requests and %d changes", len(w.polls), w.changes)
+		}
+		w.change(func() { w.bad, w.pairs[guid(8)] = guid(7), "Away/Away" })
+		wait(m.Interval)
+		w.want(8, "Away/Away")
+		w.change(func() { w.polls = nil })
+		wait(m.Interval)
+		if r := m.env.Status.Snapshot(); len(w.polls) != 2 || len(r.Problems) != 2 || r.Failure != "" {
+			t.Errorf("%d requests for the others, and the status %+v", len(w.polls), r)
+		}
+		wait(5 * time.Minute)
+		w.want(7, "")
+		w.change(func() { w.bad = "" })
+		wait(askAgain)
+		if w.want(7, "Busy/InACall"); w.changes != 1303 || len(m.env.Status.Snapshot().Problems) != 1 {
+			t.Errorf("%d changes, and the status %+v", w.changes, m.env.Status.Snapshot())
+		}
+		w.change(func() { w.status = http.StatusBadRequest }) // the mock counts the requests
+		wait(time.Minute)
+	})
+}
+
+func TestRenewalsAreSpreadAndOneOfTwoProcessesMayDie(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		_, kill := w.start(byID)
+		w.list(w.available(120))
+		w.lists = nil
+		w.start(byID)
+		w.list(w.available(120))
+		wait(3 * time.Minute)
+		kill()
+		w.nodeMu.Lock()
+		w.renewals = nil
+		w.nodeMu.Unlock()
+		wait(20 * time.Minute)
+		rounds := len(slices.Compact(slices.Clone(w.renewals)))
+		if w.want(119, "Available/Available"); w.changes != 120 || len(w.renewals) != 1200 || rounds < 100 {
+			t.Errorf("%d changes, and %d renewals in %d rounds", w.changes, len(w.renewals), rounds)
+		}
+	})
+}
+
+func TestFaultsOfGraph(t *testing.T) {
+	for failure, fault := range map[string]func(*service){
+		"503 Service Unavailable":      func(s *service) { s.status = http.StatusServiceUnavailable },
+		"AADSTS7000222":                func(s *service) { s.expired = true },
+		"permission Presence.Read.All": func(s *service) { s.status = http.StatusForbidden },
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			m, _ := w.start(byID)
+			w.list(w.available(50))
+			fail := func(d time.Duration) string {
+				w.change(func() { fault(w.service) })
+				wait(d)
+				defer w.change(func() { w.status, w.expired = 0, false })
+				return m.env.Status.Snapshot().Failure
+			}
+			for range 3 {
+				fail(time.Minute)
+				wait(time.Minute)
+			}
+			if w.changes != 50 {
+				t.Errorf("short faults have made %d changes out of 50", w.changes)
+			}
+			if got := fail(6 * time.Minute); !strings.Contains(got, failure) {
+				t.Errorf("the failure is %q, want %q", got, failure)
+			}
+			w.want(0, "")
+			wait(m.Interval)
+			if w.want(0, "Available/Available"); m.env.Status.Snapshot().Failure != "" {
+				t.Errorf("the failure stays: %+v", m.env.Status.Snapshot())
+			}
+		})
+	}
+}
+
+func TestNoRequestComesEarlyAfterThrottling(t *testing.T) {
+	inWorld(t, func(_ *testing.T, w *world) {
+		w.start(byID)
+		people := w.available(2)
+		w.list(people)
+		w.change(func() { w.status, w.pairs[guid(0)] = http.StatusTooManyRequests, "Busy/Busy" })
+		wait(30 * time.Second)
+		w.list(people[:1])
+		w.want(0, "Available/Available")
+		w.want(1, "")
+		wait(90 * time.Second)
+		w.want(0, "Busy/Busy")
+	})
+}
+
+func TestPeopleWhoLeaveTheListAreClearedAndForgotten(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m, _ := w.start(byID)
+		people := w.available(2)
+		w.list(people)
+		w.change(func() { w.polls = nil })
+		refuse := func(code string) { w.nodeMu.Lock(); w.refusal = code; w.nodeMu.Unlock() }
+		refuse("older_member")
+		w.list(people[:1])
+		wait(time.Minute)
+		if failure := m.env.Status.Snapshot().Failure; !strings.Contains(failure, "upgrade all nodes") {
+			t.Errorf("the failure is %q", failure)
+		}
+		refuse("")
+		wait(m.Interval)
+		w.want(1, "")
+		wait(10 * time.Minute)
+		if w.want(1, ""); slices.Contains(slices.Concat(w.polls...), guid(1)) || len(m.people) != 1 {
+			t.Errorf("%d people are remembered, and Graph was asked for %v", len(m.people), w.polls[0])
+		}
+	})
+}
+
+func TestFindByAddress(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		w.accounts = map[string]string{
+			"userPrincipalName eq 'a@corp.example'": guid(10), "mail eq 'a@example.com'": guid(99), "mail eq 'o''neil+x@example.com'": guid(11),
+			"mail eq 'shared@example.com'": guid(12) + " " + guid(13), "mail eq 'new@example.com'": guid(14),
+		}
+		w.pairs = map[string]string{guid(10): "Busy/Busy", guid(11): "Away/Away", guid(12): "Away/Away", guid(3): "Away/Away", guid(14): "Busy/InACall"}
+		people := []client.Person{
+			{User: mri(0), Mail: "a@example.com", Account: &messages.AccountJSON{Login: "a@corp.example"}},
+			{User: mri(1), Mail: "o'neil+x@example.com"}, {User: mri(2), Mail: "shared@example.com"}, {User: mri(3), Mail: "guest@example.org"},
+		}
+		m, _ := w.start(byAddress)
+		w.list(people)
+		for n, pair := range []string{"Busy/Busy", "Away/Away", "", ""} {
+			w.want(n, pair)
+		}
+		wait(time.Minute)
+		if problems := m.env.Status.Snapshot().Problems; len(problems) != 2 || len(w.times) != 3 {
+			t.Errorf("%d requests in 30 s, and the problems %+v", len(w.times), problems)
+		}
+		people[3].Mail = "new@example.com"
+		w.list(people)
+		w.want(3, "Busy/InACall")
+	})
+}
