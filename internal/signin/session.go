@@ -156,12 +156,14 @@ func (s *Service) renew(ctx context.Context, st *state, m request) (pageToken, e
 	return token, nil
 }
 
+var errOtherUser = errSignedOut.With("the renewed token names another user than the sign-in did")
+
 // checkUser returns an error if the session has ended, if the token is not that of its user, or if the token is revoked.
 // It also checks the time of the session's sign-in against the revocations. Otherwise a session could escape a revocation
 // of earlier tokens by getting a newer one.
 func (s *Service) checkUser(session *messages.PageSession, t pageToken) error {
 	if t.id.User.String() != session.User {
-		return errSignedOut.With("the renewed token names another user than the sign-in did")
+		return errOtherUser
 	}
 	if clusterdata.Of(s.front.Actors).SignOuts.Has(session) {
 		return errSignedOut
@@ -192,15 +194,21 @@ func (s *Service) endedUntil(id *auth.Identity) int64 {
 // tokens are opaque, or are meant for the provider's own API.
 func choose(ctx context.Context, g grant, accept func(context.Context, string) (pageToken, error)) (pageToken, error) {
 	var reasons []string
+	advice := ""
 	for _, candidate := range [][2]string{{"access token", g.access}, {"ID token", g.id}} {
 		token, err := accept(ctx, candidate[1])
 		if err == nil || errors.Is(err, errRefused) || errors.Is(err, errUnavailable) {
 			return token, err
 		}
 		reasons = append(reasons, fmt.Sprintf("The %s: %v.", candidate[0], err))
+		switch reason := auth.ReasonOf(err); {
+		case reason == auth.ReasonUser:
+			advice = " The user's account lacks what --user-claim needs."
+		case reason == auth.ReasonAudience && advice == "":
+			advice = " Check --audience, --page-scope and --page-parameter against the provider's recipe."
+		}
 	}
-	return pageToken{}, errSignedOut.With("the node accepts neither of the provider's tokens. " + strings.Join(reasons, " ") +
-		" Check --page-scope and --page-parameter against the provider's recipe.")
+	return pageToken{}, errSignedOut.With("the node accepts neither of the provider's tokens. " + strings.Join(reasons, " ") + advice)
 }
 
 // accept verifies a token. It returns errRefused or errUnavailable if another token of the user would fail too.

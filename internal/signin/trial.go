@@ -1,13 +1,17 @@
 package signin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -25,10 +29,10 @@ const trialPrefix = "setup-"
 type Trial struct {
 	URL string // the address that the user must open
 
-	provider *provider
-	login    *messages.PageLogin
-	answers  chan url.Values
-	granted  grant
+	provider       *provider
+	login          *messages.PageLogin
+	answers        chan url.Values
+	first, renewed grant
 }
 
 // NewTrial prepares a sign-in. It fails if the provider cannot be used or refuses the client.
@@ -114,20 +118,39 @@ func (t *Trial) Finish(ctx context.Context, answer url.Values) (err error) {
 	if code := answer.Get("error"); code != "" {
 		return errors.New(t.provider.explain(code, answer.Get("error_description")))
 	}
-	first, err := t.provider.exchange(ctx, answer.Get("code"), t.login)
-	if err == nil && first.refresh == "" {
+	if t.first, err = t.provider.exchange(ctx, answer.Get("code"), t.login); err == nil && t.first.refresh == "" {
 		err = errNoRefreshToken
 	}
 	if err == nil {
-		t.granted, err = t.provider.refresh(ctx, first.refresh)
+		t.renewed, err = t.provider.refresh(ctx, t.first.refresh)
 	}
 	return withoutCode(err)
 }
 
-// User returns the user of a finished sign-in, from the token that the page of a node with v would use.
+// User returns the user of a finished sign-in, from the token that the page of a node with v would use. As a session
+// does, it requires that the first tokens and the renewed ones are accepted, and name the same user.
 func (t *Trial) User(ctx context.Context, v *auth.Verifier) (auth.Identity, auth.Profile, error) {
-	token, err := choose(ctx, t.granted, func(ctx context.Context, text string) (pageToken, error) { return verifyForPage(ctx, v, text) })
+	accept := func(ctx context.Context, text string) (pageToken, error) { return verifyForPage(ctx, v, text) }
+	first, errFirst := choose(ctx, t.first, accept)
+	token, err := choose(ctx, t.renewed, accept)
+	if err = cmp.Or(errFirst, err); err == nil && first.id.User != token.id.User {
+		err = errOtherUser
+	}
 	return token.id, auth.TokenProfile(&token.id, token.text), withoutCode(err)
+}
+
+// Claim returns the values of a claim in the sign-in's ID token, for a message to the user who has signed in.
+func (t *Trial) Claim(name string) []string {
+	var claims map[string]json.RawMessage
+	if parts := strings.Split(t.first.id, "."); len(parts) == 3 {
+		payload, _ := base64.RawURLEncoding.DecodeString(parts[1])
+		_ = json.Unmarshal(payload, &claims) // an unreadable token has no claims
+	}
+	values := []string{""}
+	if json.Unmarshal(claims[name], &values[0]) != nil && json.Unmarshal(claims[name], &values) != nil {
+		return nil
+	}
+	return values
 }
 
 // withoutCode removes an error's code, which has a meaning only for the page.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"syscall"
@@ -47,8 +48,9 @@ func (s *setup) askIssuer() (err error) {
 		return err
 	}
 	if s.Issuer, err = s.findIssuer(issuerURL(s.Issuer)); err != nil {
+		err = fmt.Errorf("no provider was found at the issuer %s: %w\nCheck the issuer, and that this machine can reach it", s.Issuer, rootCause(err))
 		s.Issuer = cmp.Or(proposal, s.Issuer) // for the next attempt
-		return fmt.Errorf("no provider was found: %w\nCheck the issuer, and that this machine can reach it", err)
+		return err
 	}
 	if p := providerOf(s.Issuer); p.membersClaim != "" || p.ownTenant { // another recipe would admit everybody, or nobody
 		s.provider = p
@@ -59,6 +61,17 @@ func (s *setup) askIssuer() (err error) {
 		s.draft.set("page-issuer", s.Issuer)
 	}
 	return nil
+}
+
+// rootCause returns what the network has said about a failed request, without the layers above it.
+func rootCause(err error) error {
+	if e, ok := errors.AsType[*net.DNSError](err); ok {
+		return fmt.Errorf("the name %s cannot be resolved (%s)", e.Name, e.Err)
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		return e.Err
+	}
+	return err
 }
 
 // issuerURL also accepts the address of the discovery document, which is what many providers show.
@@ -175,9 +188,18 @@ func (s *setup) askMembers() error {
 		return fmt.Errorf("%q must be one name: for more, add to the setting grant later", s.Members)
 	}
 	grants := s.draft.values("grant")
-	if rule := usualPermissions + " if " + s.provider.membersClaim + "=" + strings.Trim(s.Members, "@/"); !slices.Contains(grants, rule) {
+	if rule := usualPermissions + " if " + s.provider.membersClaim + "=" + s.members(); !slices.Contains(grants, rule) {
 		s.draft.set("grant", append(grants, rule)...)
 	}
 	s.draft.set("user-permissions")
 	return nil
+}
+
+// members returns the answer to --members as the provider writes it.
+func (s *setup) members() string {
+	name := strings.Trim(s.Members, "@/")
+	if s.provider.membersClaim == "hd" { // a domain
+		return strings.ToLower(name)
+	}
+	return name
 }

@@ -125,7 +125,7 @@ func (d *draft) load() (*serve.Flags, error) {
 	}
 	config := filepath.Join(d.scratch, "config")
 	in := fileInput(config)
-	for _, name := range []string{"tls-cert", "tls-key", "admin-tls-cert", "admin-tls-key", "page-client-secret-file", "admin-token-file"} {
+	for _, name := range []string{"tls-cert", "tls-key", "admin-tls-cert", "admin-tls-key", "acme-ca-file", "page-client-secret-file", "admin-token-file"} {
 		values := d.values(name)
 		if i := slices.IndexFunc(d.changes, func(s setting) bool { return s.name == name }); i >= 0 {
 			values = d.changes[i].values

@@ -2,6 +2,7 @@ package setupcmd
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"encoding/json"
 	"io"
 	"maps"
@@ -83,7 +84,7 @@ func (p mock) start(t *testing.T) string {
 		}
 		answer := claims{"access_token": "opaque", "id_token": sign(claims{"sub": "u1", "nonce": request.Get("nonce")}, p.id)}
 		if p.access != nil {
-			answer["access_token"] = sign(claims{}, p.access)
+			answer["access_token"] = sign(claims{"uid": rand.Text()}, p.access) // as authentik does
 		}
 		if strings.Contains(r.FormValue("code"), p.needs) {
 			answer["refresh_token"] = "refresh"

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -78,6 +79,7 @@ func (s *setup) askSite() error {
 	if err != nil {
 		return err
 	}
+	s.setRedirect(next)
 	if s.adminListen = next.AdminListen; s.HTTPS == byProxy {
 		s.showProxyRoutes(address, next)
 	}
@@ -85,6 +87,21 @@ func (s *setup) askSite() error {
 		s.say("! The authority connects to port 443 of %s. Forward that port to %s, where the node listens.", address.Hostname(), next.Listen)
 	}
 	return s.openSite(next)
+}
+
+// setRedirect lets a node that serves HTTPS on port 443 answer http:// links too, if port 80 is free. A choice that was made
+// for the same port stays.
+func (s *setup) setRedirect(next *serve.Flags) {
+	host, port, _ := net.SplitHostPort(next.Listen) // openSite reports the error
+	switch address := net.JoinHostPort(host, "80"); {
+	case s.HTTPS == byProxy:
+		s.draft.set("redirect-listen")
+	case port != "443" || s.configured() && next.Listen == s.old.Listen:
+	default:
+		if l, err := net.Listen("tcp", address); err == nil && l.Close() == nil {
+			s.draft.set("redirect-listen", address)
+		}
+	}
 }
 
 // isPortWarning reports whether a node's warning says that the certificate authority may not reach it.
@@ -123,6 +140,14 @@ func (s *setup) useACME() error {
 	if s.ACMEDirectory != "" {
 		s.draft.set("acme-directory", s.ACMEDirectory)
 	}
+	if s.ACMECAFile == "" || s.ACMECAFile == s.old.ACMECAFile {
+		return nil
+	}
+	roots, err := readText(s.ACMECAFile)
+	if err != nil {
+		return fmt.Errorf("--acme-ca-file: %w", err)
+	}
+	s.draft.setSecret("acme-ca-file", "tls/acme-roots.pem", roots)
 	return nil
 }
 

@@ -84,7 +84,10 @@ func (s *setup) askUserClaim(trial *signin.Trial, trust auth.Config, ids userids
 	options, implied, proposal := s.usableClaims(userBy)
 	if len(options) == 0 {
 		_, _, err := userBy(ids.UserClaim)
-		return fmt.Errorf("you have signed in, but %w", err)
+		return s.explainRefusal(trial, err)
+	}
+	if _, _, err := userBy(s.UserClaim); err != nil && s.UserClaim != "" {
+		s.say("! The claim %.80q cannot name users: %v", s.UserClaim, err)
 	}
 	s.say("\nThe sign-in works, and so does its renewal.")
 	if s.asks(&s.UserClaim) {
@@ -97,7 +100,34 @@ func (s *setup) askUserClaim(trial *signin.Trial, trust auth.Config, ids userids
 	if id, _, _ := userBy(s.UserClaim); !id.Scopes.Any(auth.PresenceReadWrite) {
 		s.say("! You could not set your status, because the token lacks the permission Presence.ReadWrite.")
 	}
+	if demand := s.demandOf(s.UserClaim); demand != "" {
+		s.say("! Only your own account was tested. %s", demand)
+	}
 	return s.setUserClaim(ids, s.UserClaim, implied)
+}
+
+// demandOf says what a user claim demands of everybody's account. It returns "" for the provider's ids, which all have.
+func (s *setup) demandOf(claim string) string {
+	const renamed = "\n  Whoever gets another one becomes a new user, unless your list of people links the two."
+	switch claim {
+	case "oid", "uid", "sub":
+		return ""
+	case "email":
+		return "With the claim email, nobody can sign in who has no address,\n  or one that the provider marks as not verified." + s.provider.unverified + renamed
+	}
+	return "With the claim " + claim + ", nobody can sign in whose token lacks it." + renamed
+}
+
+// explainRefusal names the answer because of which the node would refuse the user of the test sign-in.
+func (s *setup) explainRefusal(trial *signin.Trial, err error) error {
+	p := s.provider
+	if has := trial.Claim(p.membersClaim); s.Members != "" && !slices.Contains(has, s.members()) {
+		return fmt.Errorf("you have signed in, but --members %q does not admit you: the claim %s of your account has %.400q", s.Members, p.membersClaim, has)
+	}
+	if p.audience != "" {
+		return fmt.Errorf("you have signed in, but %w\nFor the issuer %s, setup expects access tokens with the audience %s", err, s.Issuer, p.audience)
+	}
+	return fmt.Errorf("you have signed in, but %w", err)
 }
 
 // usableClaims also returns the claim that the node would read without the setting user-claim, and the best one.

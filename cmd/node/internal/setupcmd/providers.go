@@ -17,6 +17,7 @@ type provider struct {
 	parameters  []string
 	alias       string // the issuer-alias, in which HOST stands for the issuer's host
 	userClaim   string // the claim to propose; default: email if it is verified
+	unverified  string // whose addresses the provider marks as not verified, as further lines of a warning
 	ownTenant   bool   // its tokens name the tenant
 
 	// Where anybody can get an account, only people with a value in membersClaim are admitted.
@@ -39,14 +40,15 @@ under Enterprise applications, assign your people, and grant admin consent.`,
 	steps: `In the Google Cloud console, create an OAuth client of the type Web application.`,
 }, {
 	name: "keycloak", title: "Keycloak", issuer: "https://<host>/realms/<realm>", pattern: `/realms/`,
+	unverified: "\n  In Keycloak, check Email verified for accounts made by hand, and Trust Email for LDAP.",
 	steps: `Create a client with Client authentication and Standard flow.
 Keep its client scope offline_access. The secret is under Credentials.`,
 }, {
 	name: "okta", title: "Okta", issuer: "https://<org>.okta.com", pattern: `\.okta(preview|-emea)?\.com(/|$)`,
 	audience: "api://rollcall", userClaim: "uid",
 	steps: `Create an OIDC Web Application with the grant type Refresh Token, and assign people.
-A custom authorization server is optional. It needs the audience api://rollcall,
-and a policy rule that allows openid, profile, email and offline_access.`,
+A custom authorization server is optional. It needs a policy rule that allows openid,
+profile, email and offline_access. Any but the one named default needs the audience api://rollcall.`,
 }, {
 	name: "auth0", title: "Auth0", issuer: "https://<domain>.auth0.com/", pattern: `\.auth0\.com(/|$)`, userClaim: "sub",
 	steps: `Create a Regular Web Application. Give it no connection that lets strangers sign up.
@@ -95,9 +97,10 @@ Allow it the scopes openid, profile, email and offline_access.`,
 }}
 
 // at returns the recipe for one of the provider's issuers. Okta's custom authorization servers are a paid add-on. Its org
-// server issues access tokens only for Okta itself, so the page uses the ID token, whose sub is the user's id.
+// server issues access tokens only for Okta itself, so the page uses the ID token, whose sub is the user's id. It does so
+// at the ready-made server too, whose audience other applications share.
 func (p provider) at(issuer string) provider {
-	if p.name == "okta" && !strings.Contains(issuer, "/oauth2/") {
+	if p.name == "okta" && (!strings.Contains(issuer, "/oauth2/") || strings.HasSuffix(issuer, "/oauth2/default")) {
 		p.audience, p.userClaim = "", "sub"
 	}
 	return p

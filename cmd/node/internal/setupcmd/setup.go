@@ -35,6 +35,7 @@ type Command struct {
 	HTTPS         string `name:"https" placeholder:"HOW" help:"auto gets a certificate and agrees to its authority's terms, files uses your own, and proxy leaves HTTPS to a reverse proxy."`
 	ACMEEmail     string `name:"acme-email" placeholder:"ADDRESS" help:"With auto: contact address for the authority."`
 	ACMEDirectory string `name:"acme-directory" placeholder:"URL" help:"With auto: the authority's ACME directory. Default: Let's Encrypt."`
+	ACMECAFile    string `name:"acme-ca-file" placeholder:"FILE" help:"With auto: roots in PEM to trust at --acme-directory. The file is copied."`
 	TLSCert       string `name:"tls-cert" placeholder:"FILE" help:"With files: certificate chain in PEM. It is copied."`
 	TLSKey        string `name:"tls-key" placeholder:"FILE" help:"With files: private key in PEM. It is copied."`
 	TrustedProxy  string `name:"trusted-proxy" placeholder:"CIDR" help:"With proxy: its addresses or networks. Default: this machine."`
@@ -183,4 +184,5 @@ func (s *setup) showNextSteps(token string) {
 			s.say("Open the admin page's port to administrators only: its metrics need no token.")
 		}
 	}
+	s.say("\nNothing is backed up yet. To set up daily backups, see /usr/share/doc/rollcall/docs/backup.md.")
 }

@@ -21,7 +21,7 @@ func TestRecipes(t *testing.T) {
 		want []string
 	}{
 		"--provider=entra": {mock{path: "/" + guid + "/v2.0", id: claims{"tid": guid, "oid": guid}}, []string{"no:tenant:", "no:user-claim", everybody}},
-		"--provider=Google --members=@example.com": {
+		"--provider=Google --members=@Example.com": {
 			mock{id: ada, needs: "access_type=offline"}, []string{"if hd=example.com", "user-claim: email", "no:" + everybody},
 		},
 		"--provider=gitlab --members=acme/staff": {mock{id: ada}, []string{"if groups_direct=acme/staff", "no:user-claim", "no:" + everybody}},
@@ -47,6 +47,22 @@ func TestRecipes(t *testing.T) {
 			want(t, m.setup(), "needs no change", "as before")
 		})
 	}
+}
+
+func TestOktasReadyMadeServerUsesTheIDToken(t *testing.T) {
+	m, issuer := newMachine(t), mock{path: "/oauth2/default", access: claims{"aud": "api://default", "sub": "ada", "uid": "u1"}}.start(t)
+	want(t, m.setup(m.flags(issuer, "--provider=okta")...), success, "no:Only your own account", "backup.md")
+	want(t, m.config(), "audience: rollcall\n", "no:api://")
+}
+
+func TestClaimThatChangesAtARenewalIsRefused(t *testing.T) {
+	m, issuer := newMachine(t), mock{access: claims{"sub": "u1"}}.start(t)
+	want(t, m.setup(m.flags(issuer, "--provider=authentik", "--user-claim=uid")...), "the renewed token names another user", "FAILED: --user-claim: use one of sub,")
+}
+
+func TestSetupSaysWhatTheClaimDemandsOfEverybody(t *testing.T) {
+	m := newMachine(t)
+	want(t, m.setup(m.flags(mock{id: ada}.start(t), "--provider=keycloak")...), success, "marks as not verified", "Trust Email")
 }
 
 func TestAutheliaIsToldToPutTheProfileIntoTheIDToken(t *testing.T) {
@@ -80,26 +96,29 @@ func TestFailuresAreExplainedAndWriteNothing(t *testing.T) {
 		return append(more, "--no-sign-in", "--address="+host, "--https=files", "--tls-cert="+cert, "--tls-key="+key)
 	}
 	for cause, flags := range map[string][]string{
-		"--https is missing":                  {"--https="},
-		"--client-secret-file is missing":     {"--client-secret-file="},
-		"use one of auto, files, proxy":       {"--https=yes"},
-		"placeholder":                         {"--client-id=<client id>"},
-		"404 Not Found":                       {"--issuer=" + issuer + "/admin"},
-		"or its secret: copy both again":      {"--client-secret-file=" + m.path("wrong.txt"), "--no-sign-in"},
-		"the provider does not answer":        {"--issuer=" + mock{mute: true}.start(t), "--no-sign-in"},
-		"keys cannot be fetched":              {"--issuer=" + mock{keyless: true}.start(t)},
-		"gave no refresh token":               {"--issuer=" + mock{needs: "never"}.start(t)},
-		"answers access_denied":               {"--issuer=" + mock{denial: "access_denied"}.start(t)},
-		"--members is missing":                {"--provider=google"},
-		"--members is only for":               {"--members=example.com"},
-		"you have signed in, but":             {"--provider=google", "--members=example.org"},
-		"--user-claim: use one of sub, email": {"--user-claim=mail"},
-		"another port with --admin-listen":    {"--admin-listen=" + taken.Addr().String()},
-		"choose proxy":                        files("127.0.0.1", cert, key, "--listen="+taken.Addr().String()),
-		"is for another address":              files("p.example", cert, key),
-		"only a reverse proxy":                files("127.0.0.1/team", cert, key),
-		"expired on":                          files("127.0.0.1", oldCert, oldKey),
-		"a certificate and its key":           files("127.0.0.1", cert, oldKey),
+		"--https is missing":              {"--https="},
+		"--client-secret-file is missing": {"--client-secret-file="},
+		"use one of auto, files, proxy":   {"--https=yes"},
+		"placeholder":                     {"--client-id=<client id>"},
+		"404 Not Found":                   {"--issuer=" + issuer + "/admin"},
+		"or its secret: copy both again":  {"--client-secret-file=" + m.path("wrong.txt"), "--no-sign-in"},
+		"the provider does not answer":    {"--issuer=" + mock{mute: true}.start(t), "--no-sign-in"},
+		"keys cannot be fetched":          {"--issuer=" + mock{keyless: true}.start(t)},
+		"gave no refresh token":           {"--issuer=" + mock{needs: "never"}.start(t)},
+		"answers access_denied":           {"--issuer=" + mock{denial: "access_denied"}.start(t)},
+		"--members is missing":            {"--provider=google"},
+		"--members is only for":           {"--members=example.com"},
+		`--members "example.org" does not admit you: the claim hd of your account has ["example.com"]`: {"--provider=google", "--members=example.org"},
+		"with the audience api://rollcall":                                    {"--provider=okta", "--issuer=" + mock{path: "/oauth2/aus1", access: claims{"aud": "api://x"}}.start(t)},
+		"at the issuer http://" + m.admin + ": connect: connection refused\n": {"--issuer=http://" + m.admin},
+		"--acme-ca-file: open":                                                {"--address=p.example", "--https=auto", "--acme-directory=https://" + m.admin, "--acme-ca-file=" + m.path("gone.pem")},
+		"--user-claim: use one of sub, email":                                 {"--user-claim=mail"},
+		"another port with --admin-listen":                                    {"--admin-listen=" + taken.Addr().String()},
+		"choose proxy":                                                        files("127.0.0.1", cert, key, "--listen="+taken.Addr().String()),
+		"is for another address":                                              files("p.example", cert, key),
+		"only a reverse proxy":                                                files("127.0.0.1/team", cert, key),
+		"expired on":                                                          files("127.0.0.1", oldCert, oldKey),
+		"a certificate and its key":                                           files("127.0.0.1", cert, oldKey),
 	} {
 		_, failure, _ := strings.Cut(m.setup(m.flags(issuer, flags...)...), "FAILED")
 		want(t, failure, cause)
