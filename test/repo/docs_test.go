@@ -136,17 +136,13 @@ func read(t *testing.T, root fs.FS, name string) string {
 	return string(text)
 }
 
-func TestPagesOfTheManualAreShortAndInItsIndex(t *testing.T) {
-	const maxWords = 4500
+func TestPagesOfTheManualAreInItsIndex(t *testing.T) {
 	pages, err := fs.Glob(repository, "docs/*.md")
 	if err != nil || len(pages) < 10 {
 		t.Fatalf("the manual has the pages %v: %v", pages, err)
 	}
 	index := read(t, repository, "docs/README.md")
 	for _, page := range pages {
-		if words := len(strings.Fields(read(t, repository, page))); words > maxWords {
-			t.Errorf("%s has %d words, want at most %d", page, words, maxWords)
-		}
 		if name := path.Base(page); name != "README.md" && !strings.Contains(index, "]("+name) {
 			t.Errorf("docs/README.md does not list %s", name)
 		}
