@@ -104,7 +104,7 @@ test('an administrator imports people with a choice of columns and teams', async
     await upload(STAFF);
     await shows('Choose the “Sign-in column” below.');
     await select('Sign-in column').selectOption('Login');
-    await shows('would be shown twice: Ada Lovelace');
+    await shows('is not a mail address, so nobody could sign in as this person');
     await select('Sign-in column').selectOption('Courriel');
     await select('Mail address').selectOption('Courriel');
     await select('Job title').selectOption('Role');

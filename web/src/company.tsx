@@ -48,6 +48,12 @@ export const logoHasName = new Store(false);
 
 export function Logo() {
   const { logo } = useStore(company);
-  return <img class={logo ? 'logo own' : 'logo'} src={logo ?? 'assets/icon.svg'} alt=""
-    onLoad={({ currentTarget: image }) => logoHasName.set(image.naturalWidth > 2.5 * image.naturalHeight)} />;
+  return (
+    <img
+      class={logo ? 'logo own' : 'logo'}
+      src={logo ?? 'assets/icon.svg'}
+      alt=""
+      onLoad={({ currentTarget: image }) => logoHasName.set(image.naturalWidth > 2.5 * image.naturalHeight)}
+    />
+  );
 }

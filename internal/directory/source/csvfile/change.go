@@ -152,6 +152,7 @@ func (m *Import) addRow(one *row) error {
 		p.Inactive, p.ActiveUnknown = m.before.WasInactive(&p) || former.Inactive, true
 	}
 	if old.Source == directory.Claims && m.file.IsExport() && m.isUnedited(one, p, &old) {
+		m.present[old.User] = true
 		m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
 		return nil
 	}
@@ -217,8 +218,11 @@ func (one *row) keepUnreadable(p, old *directory.Person) {
 
 // isUnedited reports whether p, read from a row of an exported file, equals the stored entry. An export also contains
 // people who are known only from their sign-in. Importing such a row unchanged must not turn the person into a CSV
-// entry.
+// entry. A file without the names has been edited.
 func (m *Import) isUnedited(one *row, p directory.Person, old *directory.Person) bool {
+	if _, whole := m.file.columns.byField[fieldDisplayName]; !whole {
+		return false
+	}
 	m.file.columns.keepOthers(&p, old)
 	p.Source = old.Source
 	same := func(read, stored string) bool { return read == norm.NFC.String(stored) }

@@ -56,7 +56,9 @@ export function EditButton({ directory, entry, onEnd }: Props) {
     await importRow(directory.tenant, entry?.user, cells);
     return typed('mail') || typed('name');
   };
-  const signInHint = entry ? 'They sign in with this. Change it only together with their account.' : 'They sign in with this.';
+  const signInHint = entry
+    ? 'They sign in with this. Change it only together with their account.'
+    : 'They sign in with this.';
   return (
     <ConfirmButton
       harmless
@@ -81,7 +83,17 @@ export function EditButton({ directory, entry, onEnd }: Props) {
   );
 }
 
-function Input({ field, entry, required, hint }: { field: FieldName; entry?: Entry; required: boolean; hint?: string }) {
+function Input({
+  field,
+  entry,
+  required,
+  hint,
+}: {
+  field: FieldName;
+  entry?: Entry;
+  required: boolean;
+  hint?: string;
+}) {
   const value = valueOf(field, entry);
   const own = entry?.own?.includes(field) && `They have set “${entry[field] as string}”. A value here replaces that.`;
   const note = own || hint;

@@ -57,7 +57,15 @@ export function Person({ user }: { user: string }) {
   );
 }
 
-function Details({ entry, directory, onEdited }: { entry: Entry; directory: Directory; onEdited: (saved?: string) => void }) {
+function Details({
+  entry,
+  directory,
+  onEdited,
+}: {
+  entry: Entry;
+  directory: Directory;
+  onEdited: (saved?: string) => void;
+}) {
   const heading = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => heading.current!.focus(), []);
   const owner = ownerOf(entry);
@@ -147,7 +155,14 @@ function SignInPanel({ entry, onChange }: { entry: Entry; onChange: () => void }
         ) : (
           hasRole('full') &&
           (active || !owner) && (
-            <ConfirmButton harmless label="Let in again" title={`Let ${name} in?`} verb="Let in" act={letIn} onEnd={onEnd}>
+            <ConfirmButton
+              harmless
+              label="Let in again"
+              title={`Let ${name} in?`}
+              verb="Let in"
+              act={letIn}
+              onEnd={onEnd}
+            >
               <p>They can sign in, and colleagues see them. A leaving date that has come is removed.</p>
             </ConfirmButton>
           )

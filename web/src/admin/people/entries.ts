@@ -64,7 +64,8 @@ export const setActive = (user: string, active: boolean, undated = false): Promi
   importRow(tenantOf(user), user, { Active: String(active), ...(undated && { [columns.expires]: '' }) });
 
 /** Returns the teams as a cell. The final semicolon keeps a comma within a name. */
-export const teamsCell = (names: string[]): string => names.map((name) => `${name.replace(/[\\;|]/g, '\\$&')};`).join(' ');
+export const teamsCell = (names: string[]): string =>
+  names.map((name) => `${name.replace(/[\\;|]/g, '\\$&')};`).join(' ');
 
 /** Formats a day such as 2030-07-01. */
 export const dayText = (day: string): string =>
