@@ -206,22 +206,24 @@ func readPerson(ctx context.Context, w *orderWriter, n *node) (string, error) {
 }
 
 func importPerson(title int, active bool) rowWrite {
-	return rowWrite{"import", always(field("title", valueText(title)), activeFields(active)), func(ctx context.Context, w *orderWriter) error {
-		file := fmt.Sprintf("objectId,displayName,title,active\n%s,Person %d,%s,%t\n", userGUID(w.user), w.user, valueText(title), active)
+	leaves := fmt.Sprintf("2090-01-%02d", title)
+	return rowWrite{"import", always(field("title", valueText(title)), activeFields(active), field("expires", leaves)), func(ctx context.Context, w *orderWriter) error {
+		file := fmt.Sprintf("objectId,displayName,title,active,leaving date\n%s,Person %d,%s,%t,%s\n", userGUID(w.user), w.user, valueText(title), active, leaves)
 		return w.callWith(ctx, request{json: file, token: operatorToken}, w.at.admin("/admin/v1/directory/import?groups=none&tenant="+w.tenant), nil, nil)
 	}}
 }
 
 func readImported(ctx context.Context, w *orderWriter, n *node) (string, error) {
 	var p struct {
-		Title  string
-		Active bool
+		Title, Expires string
+		Active         bool
 	}
 	path := fmt.Sprintf("/admin/v1/directory/people?user=%s&tenant=%s", userGUID(w.user), w.tenant)
 	if err := w.callWith(ctx, request{token: operatorToken}, n.admin(path), nil, &p); err != nil {
 		return "", err
 	}
-	return w.personFields(ctx, n, p.Title, strconv.FormatBool(p.Active))
+	fields, err := w.personFields(ctx, n, p.Title, strconv.FormatBool(p.Active))
+	return joinFields(fields, field("expires", p.Expires)), err
 }
 
 // groupName returns a name that no other group has.

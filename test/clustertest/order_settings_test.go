@@ -15,11 +15,23 @@ var settingKinds = []*valueKind{
 	{name: "HTTP working hours", valueView: valueView{values: 5, shows: workBegins, read: readWorkingHours}, write: writeWorkingHours},
 	{name: "HTTP keyed calendar", valueView: absenceView, prepare: signIn, write: publishes("calendar", "work", absence)},
 	{name: "HTTP leave", valueView: absenceView, prepare: signIn, write: publishes("leave", "trip", leaveFields)},
+	{name: "operator's leave", valueView: absenceView, prepare: signIn, write: writeOperatorsLeave},
 }
 
 func leaveFields(value int) object {
 	day := time.Now().Truncate(24 * time.Hour) // so that the same value again changes nothing
 	return object{"start": day.Add(-time.Hour), "end": day.Add(25 * time.Hour), "note": valueText(value)}
+}
+
+func writeOperatorsLeave(ctx context.Context, w *orderWriter, value int) error {
+	day := func(ahead int) string { return time.Now().UTC().AddDate(0, 0, ahead).Format(time.DateOnly) }
+	path := "/admin/v1/leave?tenant=" + w.tenant + "&user=" + userGUID(w.user)
+	const firstDay = "2020-01-01" // is in the leave's key, so it must not change at midnight
+	if value == cleared {
+		return w.callWith(ctx, request{method: http.MethodDelete, token: operatorToken}, w.at.admin(path+"&firstDay="+firstDay), nil, nil)
+	}
+	body := object{"firstDay": firstDay, "lastDay": day(2), "note": valueText(value)}
+	return w.callWith(ctx, request{method: http.MethodPut, token: operatorToken}, w.at.admin(path), body, nil)
 }
 
 func writeConsent(ctx context.Context, w *orderWriter, value int) error {

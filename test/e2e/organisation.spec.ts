@@ -151,8 +151,8 @@ test('an administrator imports people with a choice of columns and teams', async
   });
 
   await test.step('a column that would lock people out needs consent', async () => {
-    await upload(STAFF);
-    await select('Sign-in column').selectOption('Login');
+    await upload(STAFF.replaceAll('@example.com', '@private.example'));
+    await select('Sign-in column').selectOption('Courriel');
     await shows('can no longer sign in');
     await expect(button('Import 3 people')).toBeDisabled();
     await page.getByLabel('Import all the same').check();
