@@ -139,8 +139,9 @@ func TestOnlyGetAndHeadAreAllowed(t *testing.T) {
 }
 
 var (
-	reference = regexp.MustCompile(`(?: (?:src|href)=|"src": |createScriptURL:\(\)=>)"([^"]*)"`)
-	elsewhere = regexp.MustCompile(`(?i)(?:src|href|from|import|url)\s*[=(:]?\s*["']?(?:https?:)?//[a-z]`)
+	reference  = regexp.MustCompile(`(?: (?:src|href)=|"src": |createScriptURL:\(\)=>)"([^"]*)"`)
+	lazyImport = regexp.MustCompile(`import\("\./([^"]*)"\)`)
+	elsewhere  = regexp.MustCompile(`(?i)(?:src|href|from|import|url)\s*[=(:]?\s*["']?(?:https?:)?//[a-z]`)
 )
 
 // read follows the page from its first file, as a browser would. A reference that is not relative is not found.
@@ -162,6 +163,9 @@ func read(t *testing.T) map[string]string {
 		found[path] = answer.Body.String()
 		for _, m := range reference.FindAllStringSubmatch(found[path], -1) {
 			queue = append(queue, "/"+m[1])
+		}
+		for _, m := range lazyImport.FindAllStringSubmatch(found[path], -1) {
+			queue = append(queue, path[:strings.LastIndex(path, "/")+1]+m[1])
 		}
 	}
 	return found

@@ -9,8 +9,8 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/internal/base/parse"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata"
-	"rollcall/internal/replicated"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -164,7 +164,7 @@ func (f *Front) exposedByOlder(id *auth.Identity, users []presence.UserID) (refu
 	if len(refused) == 0 {
 		return nil, nil
 	}
-	return refused, data.Table.Require(replicated.Protocol, "does not keep tenants apart by default")
+	return refused, data.Table.Require(peerversion.ReplicatedTable, "does not keep tenants apart by default")
 }
 
 // takePublish counts a publish against the tenant's budget. The budget per minute is proportional to the number of

@@ -149,7 +149,7 @@ func TestInvalidSourcesAreRefused(t *testing.T) {
 		`{"source":"client","availability":"BusyIdle"}`:                                              "bad_state",
 		`{"source":"app","availability":"Away"}`:                                                     "bad_id",
 		`{"source":"app","key":"a b","availability":"Away"}`:                                         "bad_id",
-		`{"source":"app","key":"k","availability":"Busy","activity":"Busy"}`:                         "bad_state",
+		`{"source":"app","key":"k","availability":"Away","activity":"Busy"}`:                         "bad_state",
 		`{"source":"app","key":"k","availability":"Away","duration":"PT4M59S"}`:                      "bad_duration",
 		`{"source":"app","key":"k","availability":"Away","duration":"PT4H1S"}`:                       "bad_duration",
 		`{"source":"app","key":"k","availability":"Away","duration":"240"}`:                          "bad_duration",

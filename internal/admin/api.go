@@ -150,7 +150,7 @@ func (a *API) Handler() http.Handler {
 	mux.HandleFunc("GET /admin/v1/connections", withQuery(a, a.listConnections))
 	mux.HandleFunc("DELETE /admin/v1/connections", withQuery(a, a.closeConnections))
 	mux.HandleFunc("GET /admin/v1/leave", withQuery(a, a.listLeave))
-	mux.HandleFunc("PUT /admin/v1/leave", a.enterLeave)
+	mux.HandleFunc("PUT /admin/v1/leave", accepts(a.enterLeave, "user", "tenant", warnings.Body))
 	mux.HandleFunc("DELETE /admin/v1/leave", withQuery(a, a.cancelLeave))
 	mux.HandleFunc("GET /admin/v1/revocations", withQuery(a, a.listRevocations))
 	mux.HandleFunc("PUT /admin/v1/revocations", withQuery(a, a.revoke))

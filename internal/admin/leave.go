@@ -7,6 +7,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -69,12 +70,12 @@ func (a *API) cancelLeave(q *query) (*LeaveReport, error) {
 
 func (a *API) writeLeave(q *query, what string, s *front.Source) (*LeaveReport, error) {
 	u := q.user("user")
-	first, err := presence.ParseDate(presence.PlainID(s.FirstDay))
-	if err != nil || first == 0 {
-		q.fail("firstDay", "want a day such as 2030-07-01")
-	}
 	if err := q.check("user"); err != nil {
 		return nil, err
+	}
+	first, err := presence.ParseDate(presence.PlainID(s.FirstDay))
+	if err != nil || first == 0 {
+		return nil, messages.ErrBadRequest.With("firstDay: want a day such as 2030-07-01")
 	}
 	s.Source, s.Key, s.User = "leave", operatorLeave+first.String(), u.MRI
 	operator := &auth.Identity{Tenant: u.Tenant, Application: true, App: "operator", Scopes: auth.PresenceReadWriteAll}

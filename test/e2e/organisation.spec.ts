@@ -151,8 +151,8 @@ test('an administrator imports people with a choice of columns and teams', async
   });
 
   await test.step('a column that would lock people out needs consent', async () => {
-    await upload(STAFF.replaceAll('@example.com', '@private.example'));
-    await select('Sign-in column').selectOption('Courriel');
+    await upload(STAFF.replace('Login', 'Login;Personal').replaceAll(/;(ada|zoe|grace);/g, ';$1;$1@private.example;'));
+    await select('Sign-in column').selectOption('Personal');
     await shows('can no longer sign in');
     await expect(button('Import 3 people')).toBeDisabled();
     await page.getByLabel('Import all the same').check();
@@ -165,7 +165,7 @@ test('an administrator imports people with a choice of columns and teams', async
         '\n',
       );
     await upload(list('Cook'));
-    await shows('the file has no column "Login"'); // the choice for the last file
+    await shows('the file has no column "Personal"'); // the choice for the last file
     await select('Sign-in column').selectOption('Courriel');
     await button('Import 300 people').click();
     await shows(/The import is done.*300 people added/);

@@ -52,6 +52,10 @@ var sources = map[string]source{
 	"leave": func(m *maker) (object, map[string]string) {
 		s := object{"key": pick(m, []string{"trip", "2030-07-01"}), "end": "P3D"}
 		m.maybe(s, "start", "P2D")
+		if m.often(5) {
+			day := func(ahead int) string { return time.Now().AddDate(0, 0, ahead).Format(time.DateOnly) }
+			s["firstDay"], s["lastDay"] = day(2), day(3)
+		}
 		m.maybe(s, "note", m.text(presence.MaxNoteRunes, presence.MaxNoteBytes, legalNote))
 		return s, nil
 	},

@@ -308,8 +308,8 @@ func TestCalendarEntriesAsPeopleTypeThem(t *testing.T) {
 
 func TestFlagsForLeaveAndLocation(t *testing.T) {
 	for args, want := range map[string]string{
-		"--leave 2030-07-01,2030-07-14 --note Away": "leave 2030-07-01: from 2030-07-01 00:00 until 2030-07-15 00:00",
-		"--leave 2030-07-01 --key trip":             "leave trip: from 2030-07-01 00:00 until 2030-07-02 00:00",
+		"--leave 2030-07-01,2030-07-14 --note Away": "leave 2030-07-01: from 2030-07-01 through 2030-07-14",
+		"--leave 2030-07-01 --key trip":             "leave trip: from 2030-07-01 through 2030-07-01",
 		"--leave 2030-07-01 --clear":                "leave 2030-07-01: cleared",
 		"--leave 2030-07-14,2030-07-01":             "does not end after its start",
 		"--location office":                         "location: Office until the end of the day",
