@@ -201,6 +201,9 @@ linters:
         - pattern: ^time\.(Now|Since|Until|After|AfterFunc|Tick|NewTimer|NewTicker)$
           pkg: ^time$
           msg: a pure package gets the time as an argument
+        - pattern: ^os\.Rename$
+          pkg: ^os$
+          msg: replace a file with atomicfile
         - pattern: ^testing\.\w+\.Skip(f|Now)?$
           msg: use testkit.LeaveOut, or say in a nolint comment where CI runs the test
     nolintlint:
@@ -224,6 +227,10 @@ linters:
         linters: [forbidigo]
       - path: _test\.go$|/actortest/
         text: only the programs under cmd print|wait for a condition
+        linters: [forbidigo]
+      # These move a file or a folder to a free name.
+      - path: _test\.go$|^(internal/base/atomicfile/|internal/agent/(log|program\w*)|cmd/loadtest/cli/sizing|load/target/scratch|persistence/internal/(backup/restore|datadir/dir))
+        text: replace a file with atomicfile
         linters: [forbidigo]
       # kong reads every occurrence of a tag.
       - path: ^cmd/

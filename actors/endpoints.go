@@ -6,6 +6,7 @@ import (
 
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
+	"rollcall/internal/base/peerversion"
 	"rollcall/presence"
 	"rollcall/trouter"
 )
@@ -28,7 +29,7 @@ const (
 	// DefaultOrg is the organisation in the endpoint URLs of tenants that have none.
 	DefaultOrg = endpoint.DefaultOrg
 	// ForwardProtocol is the first version of the protocol between nodes that forwards requests for endpoints.
-	ForwardProtocol = env.ForwardProtocol
+	ForwardProtocol = peerversion.Forwarding
 )
 
 // The reasons for which an endpoint closes a connection.

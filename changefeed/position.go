@@ -142,9 +142,7 @@ func setPlace(text []byte, part int, from persistence.FeedFrom, at uint64) {
 // bitBytes returns the number of bytes needed for n bits.
 func bitBytes(n int) int { return (n + 7) / 8 }
 
-// encode returns the binary form of l: the version, the tenant, the list of nodes (ID, mark), the list of parts (node
-// index, from, at, bitmap of the nodes it has marks for), and each shard's part. Each list starts with its length. Only
-// the lowest mark of each node is stored; with one mark per part the size would grow quadratically.
+// encode returns the binary form of l without its checksum. DESIGN.md has a drawing of it.
 func (l *logs) encode() []byte {
 	nodes := nodesOf(l.parts)
 	b := append([]byte{positionVersion}, l.tenant[:]...)

@@ -10,6 +10,7 @@ import (
 	"rollcall/cluster/internal/local"
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 )
 
@@ -21,7 +22,7 @@ type ingress struct{ node *Node }
 func (n *Node) Receive(from string, e *messages.Envelope) {
 	n.shards.learnEpoch(e.Epoch, e.Table)
 	for _, r := range e.Routed {
-		if e.Sent >= lateAfter && e.Protocol < StampedWrites && n.ingress.mayBeAnswered(r) {
+		if e.Sent >= lateAfter && e.Protocol < peerversion.StampedWrites && n.ingress.mayBeAnswered(r) {
 			n.ingress.askIfWanted(from, r)
 			continue
 		}
@@ -45,7 +46,7 @@ func (in *ingress) notify(m *messages.Notify) {
 // StampedWrites is the first protocol version in which every write carries a timestamp that orders it among other
 // writes. A late message from a member with this version is harmless, so only messages from older members are checked
 // for lateness.
-const StampedWrites = 5
+const StampedWrites = peerversion.StampedWrites
 
 // lateAfter is the delay, in milliseconds, from which a message counts as late. It is shorter than the time after which
 // a sender suspects this node and resends the message elsewhere.
@@ -286,11 +287,11 @@ func (in *ingress) relay(p *packet, t *topology.Table, to topology.Member) error
 
 // SurveyProtocol is the first version of the protocol between nodes that has the messages of
 // operator.proto. An older member drops them without an answer.
-const SurveyProtocol = 4
+const SurveyProtocol = peerversion.Surveys
 
 // DirectoryProtocol is the first version of the protocol between nodes that knows the directory, API keys
 // and the features that depend on them.
-const DirectoryProtocol = 8
+const DirectoryProtocol = peerversion.Directory
 
 // Handle registers h for the messages of type M that are addressed to the node itself, replacing any
 // earlier handler. Call it before Connect: a message that has no handler goes to Hooks.Control.

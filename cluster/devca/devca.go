@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/internal/base/atomicfile"
 	"rollcall/internal/base/authority"
 	"rollcall/saved"
 )
@@ -233,17 +234,11 @@ func (r *Request) node(n Node, ca authority.Authority) error {
 
 // write replaces a file atomically.
 func write(path string, b []byte, mode fs.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
-		return fmt.Errorf("devca: %w", err)
-	}
-	_, err = f.Write(b)
-	err = errors.Join(err, f.Chmod(mode), f.Close())
+	draft, err := atomicfile.Prepare(path, b, mode)
 	if err == nil {
-		err = os.Rename(f.Name(), path)
+		err = draft.Commit()
 	}
 	if err != nil {
-		_ = os.Remove(f.Name())
 		return fmt.Errorf("devca: write %s: %w", path, err)
 	}
 	return nil

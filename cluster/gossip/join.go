@@ -18,6 +18,7 @@ import (
 
 	"rollcall/cluster/clock"
 	"rollcall/cluster/ratelog"
+	"rollcall/internal/base/atomicfile"
 	"rollcall/saved"
 )
 
@@ -238,12 +239,7 @@ func (g *Gossip) remember() {
 	for _, at := range met {
 		fmt.Fprintln(text, at)
 	}
-	half := g.config.MetFile + ".new"
-	err := os.WriteFile(half, text.Bytes(), 0o600)
-	if err == nil {
-		err = os.Rename(half, g.config.MetFile)
-	}
-	if err != nil {
+	if err := atomicfile.Rewrite(g.config.MetFile, text.Bytes()); err != nil {
 		g.warnings.Warn("members", "could not save the addresses of the other members", "error", err)
 		return
 	}

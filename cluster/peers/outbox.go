@@ -8,6 +8,7 @@ import (
 
 	"rollcall/cluster/peers/internal/link"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/peerversion"
 	"rollcall/limit"
 	"rollcall/messages"
 	"rollcall/wheel"
@@ -140,7 +141,7 @@ func newOutbox(p *Peers, to topology.Member) *outbox {
 	}
 	o.timer.Target = o
 	o.suspicion.pauses.Limit = checkEvery + stallAfter
-	if p.transport != nil && to.Protocol >= linkProtocol {
+	if p.transport != nil && to.Protocol >= peerversion.Links {
 		o.link = p.transport.newLink(o)
 		o.route = newRoute(o)
 	}

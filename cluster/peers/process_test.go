@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 )
 
@@ -173,7 +174,7 @@ func (p *process) logged(what string) int {
 func routed(n int) func(childReport) bool { return func(r childReport) bool { return r.Routed >= n } }
 
 // grpcOnly is the version of a member that is reached by gRPC.
-const grpcOnly = linkProtocol - 1
+const grpcOnly = peerversion.Links - 1
 
 // Messages to b go by gRPC, those to a by a link.
 func TestTwoNodesExchangeMessages(t *testing.T) {

@@ -136,7 +136,7 @@ func (p *Peers) admit(e *messages.Envelope) (n *peer, reason string) {
 // that arrives too early makes the peer resend all unacknowledged envelopes.
 func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 	was, now := n.in.take(e, func() {
-		e.Sent = n.in.late.of(e.Sent, p.age())
+		e.Sent = n.in.late.of(e.Sent, p.age()) // from here on, the field holds by how much the envelope is late
 		if e.Time != 0 && p.config.Clock.Heard(n.member.ID, int64(e.Time+e.Sent), e.Apart) {
 			p.met()
 		}

@@ -9,9 +9,6 @@ import (
 	"rollcall/cluster/topology"
 )
 
-// relayProtocol is the first protocol version whose nodes relay links and accept relayed ones.
-const relayProtocol = 11
-
 var (
 	errNotListed  = errors.New("this node relays links only between members that it lists")
 	errNotReached = errors.New("this node has no direct link to that member")

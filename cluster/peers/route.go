@@ -12,6 +12,7 @@ import (
 	"rollcall/cluster/peers/internal/link"
 	"rollcall/internal/base/condition"
 	"rollcall/internal/base/pause"
+	"rollcall/internal/base/peerversion"
 )
 
 const (
@@ -42,7 +43,7 @@ type route struct {
 
 // newRoute returns nil for a peer that predates relays.
 func newRoute(o *outbox) *route {
-	if o.to.Protocol < relayProtocol {
+	if o.to.Protocol < peerversion.Relays {
 		return nil
 	}
 	r := &route{out: o, wake: make(chan struct{}, 1)}

@@ -17,6 +17,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/condition"
 	"rollcall/internal/base/linknet"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/internal/testkit/memnet"
 	"rollcall/wheel"
@@ -213,7 +214,7 @@ func TestSilentPeerIsSuspectedAsSoonBehindARelay(t *testing.T) {
 func TestEarlierReleaseIsNeitherRelayNorRelayed(t *testing.T) {
 	for old := range 2 {
 		onPipes(t, func(t *testing.T, n *pipeNet) {
-			[]*fakeNode{n.b, n.c}[old].member.Protocol = relayProtocol - 1
+			[]*fakeNode{n.b, n.c}[old].member.Protocol = peerversion.Relays - 1
 			n.part(true, n.a, n.b)
 			knowAll(n.a, n.b, n.c)
 			if sleep(5 * time.Second); n.a.HasMet("b") || !n.a.HasMet("c") {

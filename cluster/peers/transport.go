@@ -17,22 +17,15 @@ import (
 	"rollcall/cluster/peers/internal/remoting"
 	"rollcall/cluster/ratelog"
 	"rollcall/internal/base/pause"
+	"rollcall/internal/base/peerversion"
 )
 
-// Protocol is the version of the protocol between nodes that this node speaks and announces. Version 3 added
-// subscriptions, 4 surveys, 5 stamped writes, 6 forwarded requests for endpoints and tickets, 7 links and slow disks,
-// 8 the directory and API keys, 9 the replicated table and batches of renewals, 10 the cluster's identity and
-// confirmed drains, and 11 the gateways' statements about devices and relayed links.
-//
-// This node reads every version from Oldest up, and skips the additions of newer ones. Raising Oldest shuts earlier
-// releases out of the cluster.
+// Protocol is the version of the protocol between nodes that this node speaks and announces. This node reads every
+// version from Oldest up, and skips the additions of newer ones. Package peerversion has the history.
 const (
-	Protocol = 11
-	Oldest   = 2
+	Protocol = peerversion.Current
+	Oldest   = peerversion.Oldest
 )
-
-// linkProtocol is the first protocol version whose nodes accept links.
-const linkProtocol = 7
 
 // VirtualSpace is the address part of a virtual actor's PID. Such a PID names the same actor on every node.
 const VirtualSpace = "v"
@@ -98,7 +91,7 @@ func (t *transport) open() (err error) {
 
 func (t *transport) newLink(o *outbox) *link.Link {
 	from := ""
-	if o.to.Protocol >= relayProtocol {
+	if o.to.Protocol >= peerversion.Relays {
 		from = t.name
 	}
 	return link.New(link.Config{

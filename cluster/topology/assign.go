@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/shard"
 )
 
@@ -129,13 +130,10 @@ func (t *Table) spans(set []int32, place int32) bool {
 	return false
 }
 
-// slowDiskProtocol is the first version of the protocol between nodes that knows Member.SlowDisk.
-const slowDiskProtocol = 7
-
 // heedsSlowDisks reports whether SlowDisk has an effect. It has none while any member is too old to know the field,
 // because all members must compute the same table.
 func heedsSlowDisks(members []Member) bool {
-	return !slices.ContainsFunc(members, func(m Member) bool { return m.Protocol < slowDiskProtocol })
+	return !slices.ContainsFunc(members, func(m Member) bool { return m.Protocol < peerversion.SlowDisks })
 }
 
 // demoteSlowDisks moves the members with a slow disk to the end of each replica set. The sets keep their members, so no

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/shard"
 )
 
@@ -12,16 +13,16 @@ import (
 func slowTable(slow int, protocol uint32) *Table {
 	var members []Member
 	for i := range 4 {
-		members = append(members, Member{ID: fmt.Sprint("n", i), Roles: Presence, Protocol: slowDiskProtocol, SlowDisk: i < slow})
+		members = append(members, Member{ID: fmt.Sprint("n", i), Roles: Presence, Protocol: peerversion.SlowDisks, SlowDisk: i < slow})
 	}
 	members[3].Protocol = protocol
 	return NewTable(0, members)
 }
 
 func TestSlowDiskMovesOwnersAndNoCopies(t *testing.T) {
-	well := slowTable(0, slowDiskProtocol)
+	well := slowTable(0, peerversion.SlowDisks)
 	for slow := 1; slow <= 4; slow++ {
-		table := slowTable(slow, slowDiskProtocol)
+		table := slowTable(slow, peerversion.SlowDisks)
 		if table.Hash() == well.Hash() {
 			t.Errorf("%d slow disks leave the hash as it is", slow)
 		}
@@ -49,7 +50,7 @@ func TestSlowDiskMovesOwnersAndNoCopies(t *testing.T) {
 }
 
 func TestSlowDiskIsIgnoredWhileAnOlderReleaseIsAMember(t *testing.T) {
-	ours, theirs := slowTable(1, slowDiskProtocol-1), slowTable(0, slowDiskProtocol-1)
+	ours, theirs := slowTable(1, peerversion.SlowDisks-1), slowTable(0, peerversion.SlowDisks-1)
 	if ours.Hash() != theirs.Hash() || ours.sets != theirs.sets {
 		t.Error("the release computes another table")
 	}

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"testing"
 
-	"rollcall/cluster"
 	"rollcall/cmd/node/internal/backupcmd"
 	"rollcall/internal/admin"
 	"rollcall/internal/admin/health"
 	"rollcall/internal/admin/roster"
+	"rollcall/internal/base/peerversion"
 	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
 )
@@ -51,7 +51,7 @@ func TestAllNodesMeansTheRoster(t *testing.T) {
 	for range 2 {
 		backedUp(t, backupcmd.Backup{Admin: []string{one.Admin}, Dir: dir + "/backups", Keep: 2})
 	}
-	one = one.remembering(dir+"/1", cluster.DirectoryProtocol, "ann", "ben")
+	one = one.remembering(dir+"/1", peerversion.Directory, "ann", "ben")
 	two := memberIn(t, dir+"/2", one)
 	two.has(two.admin("POST", "purge", ""), `"missing":\[{"id":"nann","name":"ann","reason":"its state is dead[^}]*},{"id":"nben"`)
 	two.has(two.admin("POST", "erase?user=bob", ""), "ann was not reached")
@@ -80,13 +80,13 @@ func TestAllNodesMeansTheRoster(t *testing.T) {
 func TestNobodyIsCalledHiddenBesideADeadMemberThatWouldShowThem(t *testing.T) {
 	testkit.Slow(t)
 	dir := t.TempDir() + "/data"
-	o := memberIn(t, dir).remembering(dir, cluster.DirectoryProtocol-1, "old")
+	o := memberIn(t, dir).remembering(dir, peerversion.Directory-1, "old")
 	settings := func() string { return o.answer("GET", "/v1/me/settings", o.User(t, "alice"), "") }
 	o.has(settings(), "^200")
 	o.has(o.admin("POST", "forget?member=old", ""), "^200")
 	o.has(o.admin("PATCH", "policy?set=optIn", ""), "^200")
 	o.has(settings(), `^200 .*"optIn":true`)
-	o = o.remembering(dir, cluster.DirectoryProtocol-1, "older")
+	o = o.remembering(dir, peerversion.Directory-1, "older")
 	o.has(settings(), "older_member.*the node older ")
 	o.has(o.admin("GET", "health", ""), "The release on older ignores what the cluster uses: optIn")
 }
@@ -109,7 +109,7 @@ func TestBackupOfOneOfTwoMembersRemovesNoOther(t *testing.T) {
 		return regexp.MustCompile("(?s)complete with one node missing.*no other backup is removed.*<nil>$").MatchString(backUp())
 	})
 	one.has(one.admin("POST", "forget?member="+report.Self, ""), "^200")
-	one = one.remembering(dir+"/1", cluster.DirectoryProtocol, "last") // it may have gone on alone
+	one = one.remembering(dir+"/1", peerversion.Directory, "last") // it may have gone on alone
 	one.has(backUp(), "INCOMPLETE; not in this backup: nlast")
 }
 
@@ -130,6 +130,6 @@ func TestUnknownKeyOrLinkMayBeAtAMemberThatIsAway(t *testing.T) {
 		return all
 	}
 	one.has(statuses("link-abcdefghijkl"), "^200 200 200 400 404 404")
-	one = one.remembering(dir, cluster.DirectoryProtocol, "ann")
+	one = one.remembering(dir, peerversion.Directory, "ann")
 	one.has(statuses("link-bcdefghijklm"), "^200 200 503 503 503 503")
 }

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"rollcall/cluster/ratelog"
+	"rollcall/internal/base/atomicfile"
 	"rollcall/internal/ownkeys"
 )
 
@@ -309,7 +310,7 @@ func (r *refresher) save(t *trusted) {
 	}
 	data, err := json.Marshal(all)
 	if err == nil && !bytes.Equal(data, r.written) {
-		err = replaceFile(t.keyFile, data)
+		err = atomicfile.Rewrite(t.keyFile, data)
 	}
 	if err != nil {
 		r.warnings.Warn("issuers", "the issuers' keys cannot be saved for the next start", "error", err)
@@ -326,19 +327,6 @@ func readKeys(file string) (all map[string]keySet) {
 		return nil
 	}
 	return all
-}
-
-// replaceFile writes file atomically: after a power cut it has either the old or the new content.
-func replaceFile(file string, data []byte) error {
-	f, err := os.OpenFile(file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), file)
 }
 
 // Limits on the duration and the size of one response from an issuer.

@@ -8,6 +8,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/wsconn"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/base/place"
 	"rollcall/messages"
 )
@@ -29,7 +30,7 @@ func (s *stream) sendToPlace(id *auth.Identity) bool {
 
 func (a *API) allServePlaces() bool {
 	return !slices.ContainsFunc(a.front.Actors.Table().Members, func(m topology.Member) bool {
-		return m.Protocol < place.Protocol && m.ID != a.front.Actors.Node()
+		return m.Protocol < peerversion.Places && m.ID != a.front.Actors.Node()
 	})
 }
 

@@ -6,9 +6,9 @@ import (
 	"net/http"
 
 	"rollcall/actors"
-	"rollcall/cluster"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -61,7 +61,7 @@ func (a *meRoutes) getSettings(ctx context.Context, _ http.ResponseWriter, _ *ht
 	rules := a.front.Actors.Policy(u.Tenant).Rules
 	s := settings{OptIn: rules.OptIn, MutualHiding: rules.Mutual}
 	if rules.OptIn || rules.Mutual { // the answer would say that the user is hidden
-		if err := clusterdata.Of(a.front.Actors).Table.Require(cluster.DirectoryProtocol, "shows people who have not agreed or are hiding"); err != nil {
+		if err := clusterdata.Of(a.front.Actors).Table.Require(peerversion.Directory, "shows people who have not agreed or are hiding"); err != nil {
 			return nil, err
 		}
 	}

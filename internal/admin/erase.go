@@ -13,8 +13,8 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata"
-	"rollcall/internal/replicated"
 	"rollcall/internal/warnings"
 	"rollcall/presence"
 )
@@ -142,7 +142,7 @@ func (l *localNode) localErased(ctx context.Context, u presence.UserID) (erasedA
 	l.front.Usage.ForgetName(u)
 	err := l.actors.EndErased(ctx, u)
 	table := clusterdata.Of(l.actors).Table
-	if table.Older(replicated.Protocol) != "" { // such a member records the erasure only with the user
+	if table.Older(peerversion.ReplicatedTable) != "" { // such a member records the erasure only with the user
 		at, failed := clusterdata.Of(l.actors).History.Erased(ctx, u)
 		err = errors.Join(err, failed, table.NoteErasures(ctx, map[presence.UserID]presence.Version{u: at}))
 	}

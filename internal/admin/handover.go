@@ -9,7 +9,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/admin/health"
 	"rollcall/internal/admin/roster"
-	"rollcall/internal/replicated"
+	"rollcall/internal/base/peerversion"
 )
 
 // announceWait is how long a draining node waits for the members to record its handover. One that is slower learns of it
@@ -25,7 +25,7 @@ type handoverNotice struct {
 // Stays asks a member whether it has begun to leave, which gossip reports only later. It returns nil if it has not, or if
 // its release cannot tell.
 func (a *API) Stays(ctx context.Context, m topology.Member) error {
-	if m.Protocol < replicated.Protocol {
+	if m.Protocol < peerversion.ReplicatedTable {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyWait)

@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rollcall/cluster"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/internal/admin/health"
 	"rollcall/internal/admin/health/monitor"
 	"rollcall/internal/base/pause"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/replicated"
@@ -129,7 +129,7 @@ func (h *healthRoutes) rows(ctx context.Context) (r health.Rows) {
 	if member, err := clusterdata.Of(a).Table.CatchUp(ctx); member != "" {
 		r.Behind, r.Why = member, front.Refusal(err).Text
 	}
-	r.Ignored, r.IgnoredBefore = clusterdata.Of(a).NewerFeatures(time.Now()), cluster.DirectoryProtocol
+	r.Ignored, r.IgnoredBefore = clusterdata.Of(a).NewerFeatures(time.Now()), peerversion.Directory
 	if slices.ContainsFunc(h.directories.Tenants(), func(t presence.TenantID) bool { return h.directories.Of(t).Counts().Inactive > 0 }) {
 		r.Ignored = append(r.Ignored, "deactivations")
 	}

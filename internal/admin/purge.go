@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rollcall/actors"
-	"rollcall/cluster"
 	"rollcall/gateway/front"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -202,7 +202,7 @@ func (p *purger) run(ctx context.Context) error {
 			return fmt.Errorf("it could not fetch the erasures of %s: %w", cmp.Or(m.Name, m.ID), err)
 		}
 	}
-	final := table.Older(cluster.DirectoryProtocol) == "" // no member needs the keys of erased elements
+	final := table.Older(peerversion.Directory) == "" // no member needs the keys of erased elements
 	versions := make(map[presence.UserID]presence.Version, len(markers))
 	for u, marker := range markers {
 		if versions[u] = marker.Stamp.Version; final {

@@ -10,7 +10,7 @@ import (
 	"rollcall/internal/admin/health"
 	"rollcall/internal/admin/roster"
 	"rollcall/internal/base/pause"
-	"rollcall/internal/replicated"
+	"rollcall/internal/base/peerversion"
 )
 
 const (
@@ -64,7 +64,7 @@ func (a *API) learnRosters(ctx context.Context) bool {
 	a.view.Roster.SetKnown()
 	return !slices.ContainsFunc(missing, func(m MissingNode) bool {
 		member, runs := a.actors.Table().Member(m.ID)
-		return runs && member.Protocol >= replicated.Protocol
+		return runs && member.Protocol >= peerversion.ReplicatedTable
 	})
 }
 

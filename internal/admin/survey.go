@@ -14,6 +14,7 @@ import (
 	"rollcall/actors"
 	"rollcall/cluster"
 	"rollcall/gateway/front"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/panics"
 )
@@ -130,7 +131,7 @@ func survey[A any](ctx context.Context, s *surveyor, topic string, question any)
 
 // askNode sends a question to one member and decodes its answer.
 func askNode[A any](ctx context.Context, s *surveyor, id, topic string, question any) (answer A, err error) {
-	if m, ok := s.node.Table().Member(id); ok && m.Protocol < cluster.SurveyProtocol {
+	if m, ok := s.node.Table().Member(id); ok && m.Protocol < peerversion.Surveys {
 		return answer, errOlderRelease
 	}
 	if _, ok := ctx.Deadline(); !ok {

@@ -14,6 +14,7 @@ import (
 
 	"rollcall/gateway/auth"
 	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
@@ -86,7 +87,7 @@ func (a *API) suspendTenant(ctx context.Context, id *auth.Identity, _ *TenantLif
 }
 
 func (a *API) requireSuspensions() error {
-	return clusterdata.Of(a.actors).Table.Require(revocation.SuspensionProtocol, "would still admit the tenant")
+	return clusterdata.Of(a.actors).Table.Require(peerversion.Suspension, "would still admit the tenant")
 }
 
 // resumeTenant serves POST /v1/tenant/resume.

@@ -11,6 +11,7 @@ import (
 	"rollcall/gateway/front"
 	"rollcall/internal/base/parse"
 	"rollcall/internal/base/pause"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/revocation"
@@ -79,7 +80,7 @@ func (a *API) withdraw(r *http.Request, _ *auth.Identity, u presence.UserID) (Us
 	}
 	data := clusterdata.Of(a.actors)
 	return UserTokensReport{User: u.MRI, IssuedBefore: before.UTC()}, cmp.Or(data.Revocations.Withdraw(ctx, u, before),
-		data.Table.Require(replicated.Protocol, "still accepts the withdrawn tokens, which the other nodes refuse"))
+		data.Table.Require(peerversion.ReplicatedTable, "still accepts the withdrawn tokens, which the other nodes refuse"))
 }
 
 func issuedBefore(r *http.Request, now time.Time) (time.Time, error) {

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+
+	"rollcall/internal/base/atomicfile"
 )
 
 // Program is the path of the copy of the program that starts at login. A user has one, whichever Folder the agent uses.
@@ -38,7 +40,7 @@ func (p Program) Update() error {
 	if err != nil || running == string(p) {
 		return err
 	}
-	fresh := string(p) + ".new"
+	fresh := string(p) + atomicfile.DraftSuffix
 	defer func() { _ = os.Remove(fresh) }() // it is left only after a failure
 	if err := copyExecutable(fresh, running); err != nil {
 		return err
@@ -48,7 +50,7 @@ func (p Program) Update() error {
 			return err
 		}
 	}
-	return os.Rename(fresh, string(p))
+	return atomicfile.Rename(fresh, string(p))
 }
 
 func copyExecutable(to, from string) error {

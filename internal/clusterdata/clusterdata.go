@@ -129,7 +129,7 @@ func (d *Data) Conditions() []condition.Result {
 	return slices.Concat(d.Table.Conditions(), d.Revocations.Conditions(), d.Keys.Conditions(), d.Connectors.Conditions(), d.History.Conditions())
 }
 
-// NewerFeatures names the features in use that a member before cluster.DirectoryProtocol would ignore.
+// NewerFeatures names the features in use that a member before peerversion.Directory would ignore.
 func (d *Data) NewerFeatures(now time.Time) (names []string) {
 	names = policysetting.Names(func(s policysetting.Setting) bool {
 		return s.Optional && d.Policies.Any(func(r presence.Rules) bool {

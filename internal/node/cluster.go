@@ -12,11 +12,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/actors"
-	"rollcall/cluster"
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
 	"rollcall/internal/admin/roster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/directory/source/scim"
@@ -186,7 +186,7 @@ func (m *membership) observeSecrets(r prometheus.Registerer) {
 // admit makes the admitted members the ones that this node works with.
 func (n *Node) admit(list []topology.Member) {
 	n.identity.Started()
-	n.store.SetOlderReplicas(slices.ContainsFunc(list, func(m topology.Member) bool { return m.Protocol < cluster.DirectoryProtocol }))
+	n.store.SetOlderReplicas(slices.ContainsFunc(list, func(m topology.Member) bool { return m.Protocol < peerversion.Directory }))
 	n.actors.Cluster().SetMembers(list)
 	select {
 	case n.membersChanged <- struct{}{}:

@@ -5,6 +5,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/condition"
+	"rollcall/internal/base/peerversion"
 	"rollcall/presence"
 )
 
@@ -32,7 +33,7 @@ func (t *Table) Conditions() []condition.Result {
 // olderCondition only warns while a member of an earlier release runs, because an upgrade waits for a well cluster.
 func (t *Table) olderCondition() condition.Result {
 	part, refused := condition.Part{Check: "versions"}, t.required.Get()
-	protocol := max(refused, Protocol)
+	protocol := max(refused, peerversion.ReplicatedTable)
 	name := t.Older(protocol)
 	if name == "" {
 		return part.OK()

@@ -5,6 +5,7 @@ import (
 
 	"rollcall/internal/base/condition"
 	"rollcall/internal/base/condition/conditiontest"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
@@ -13,9 +14,9 @@ import (
 
 func TestRememberedOlderMemberIsReported(t *testing.T) {
 	table := replicatedtest.Lone(t).Table
-	table.UseRoster(replicatedtest.Roster{"old": replicated.Protocol - 1})
+	table.UseRoster(replicatedtest.Roster{"old": peerversion.ReplicatedTable - 1})
 	conditiontest.Want(t, table.Conditions(), "versions", condition.Warning, "rollcall forget old")
-	_ = table.Require(replicated.Protocol, "lacks it")
+	_ = table.Require(peerversion.ReplicatedTable, "lacks it")
 	conditiontest.Want(t, table.Conditions(), "versions", condition.Failing, "older_member")
 	table.UseRoster(replicatedtest.Roster{})
 	conditiontest.Want(t, table.Conditions(), "versions", condition.OK, "")

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -55,7 +56,7 @@ func ErasedUser(r *messages.Row) (presence.UserID, bool) {
 func (t *Table) loadErasures() (err error) {
 	e := &t.erasures
 	e.applying, e.unapplied, e.unfinished = make(mutex, 1), map[presence.UserID]bool{}, map[presence.UserID]time.Time{}
-	e.section, err = t.Add(Kind{Prefix: erasurePrefix, Protocol: Protocol, Changed: func(_ *Section, items []*Item) { e.note(items) }})
+	e.section, err = t.Add(Kind{Prefix: erasurePrefix, Protocol: peerversion.ReplicatedTable, Changed: func(_ *Section, items []*Item) { e.note(items) }})
 	e.note(slices.Collect(e.section.Scan(nil)))
 	clear(e.unapplied) // Add applies them to each kind
 	return err

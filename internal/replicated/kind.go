@@ -9,9 +9,6 @@ import (
 	"rollcall/presence"
 )
 
-// Protocol is the first version of the protocol between nodes that has the messages of this package.
-const Protocol = 9
-
 // Kind describes the rows whose keys begin with one byte. Only Prefix is required. Its functions must not block, and
 // must give the same result on all nodes.
 type Kind struct {

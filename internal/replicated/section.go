@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/persistence"
 )
@@ -245,7 +246,7 @@ func (s *Section) Merge(ctx context.Context, rows ...*messages.Row) error {
 	if len(b.changed) > 0 {
 		s.untidy.Store(true)
 	}
-	if len(b.derived) > 0 && s.table.Older(Protocol) != "" { // earlier releases do not derive them
+	if len(b.derived) > 0 && s.table.Older(peerversion.ReplicatedTable) != "" { // earlier releases do not derive them
 		s.table.Go(func(ctx context.Context) { _ = s.spread(ctx, b.derived) }) // otherwise the next comparison brings them
 	}
 	if s == s.table.erasures.section {

@@ -13,6 +13,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/base/recent"
 	"rollcall/messages"
 	"rollcall/panics"
@@ -136,7 +137,7 @@ func (r *renewer) onConfirm(from string, m *messages.PageSession, reply func(pro
 // nodes, and a member that joins or leaves moves only its own sessions (rendezvous hashing).
 func candidates(members []topology.Member, session string) (ids []string) {
 	for _, m := range members {
-		if m.Roles&topology.Gateway != 0 && m.Protocol >= cluster.DirectoryProtocol {
+		if m.Roles&topology.Gateway != 0 && m.Protocol >= peerversion.Directory {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"strings"
 	"syscall"
 
+	"rollcall/internal/base/atomicfile"
 	"rollcall/internal/ownkeys"
 	"rollcall/presence"
 )
@@ -181,20 +182,5 @@ func (all Schemes) Write(dir string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dir, fileName)
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(append(text, '\n'))
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return err
-	}
-	if f, err = os.Open(dir); err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return atomicfile.Rewrite(filepath.Join(dir, fileName), append(text, '\n'))
 }

@@ -341,7 +341,7 @@ func (c *client) connectionEnded(l transport, code string, told time.Duration) {
 	}
 	now := time.Now()
 	c.run.recorder.Deny(measure.Disconnected, code)
-	if c.run.conflict.found(c, code) {
+	if c.run.conflict.handleClose(c, code) {
 		return
 	}
 	c.noteLoss(now, now)

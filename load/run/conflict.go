@@ -34,9 +34,10 @@ const (
 // users. It can cause a few itself, when a node handles an abandoned attempt after the one that replaced it.
 const fewSuperseded = 5
 
-// found reports whether c's connection was closed because another run logged in as the same device. Only the older
-// connection is told, so a few devices reconnect to make the other run notice too. c.mu must be held.
-func (x *conflict) found(c *client, code string) bool {
+// handleClose stops the run if c's connection was closed because another run logged in as the same device, and reports
+// whether it was. Only the older connection is told, so a few devices reconnect to make the other run notice too. c.mu
+// must be held.
+func (x *conflict) handleClose(c *client, code string) bool {
 	if c.run.cfg.Fleet != nil || code != "closed_4409" && code != "closed_superseded" {
 		return false
 	}

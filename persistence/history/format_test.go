@@ -2,12 +2,12 @@ package history
 
 import (
 	"bytes"
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"rollcall/internal/base/atomicfile"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/shard"
@@ -51,14 +51,12 @@ func TestBucketIsReplacedOnlyByASyncedFile(t *testing.T) {
 	l := open(t.TempDir())
 	l.Append(entry(ann, time.Hour, "old"))
 	testkit.Must(t, l.Flush(day))
-	errDisk := errors.New("the disk has failed")
-	l.syncFile = func(*os.File) error { return errDisk }
+	testkit.Must(t, os.Symlink(os.DevNull, l.buckets[0].path+atomicfile.DraftSuffix)) // takes a write, but refuses a sync
 	l.Append(entry(ann, 0, "new"))
-	if err := l.Compact(0, nil, day); !errors.Is(err, errDisk) {
-		t.Errorf("Compact returned %v, want %v", err, errDisk)
+	if err := l.Compact(0, nil, day); err == nil {
+		t.Error("Compact succeeded, want the error of the sync")
 	}
 	want(t, open(l.dir), ann, "old")
-	l.syncFile = (*os.File).Sync
 	testkit.Must(t, l.Compact(0, nil, day))
 	want(t, open(l.dir), ann, "old", "new")
 }

@@ -25,6 +25,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/base/atomicfile"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -41,9 +42,8 @@ const (
 type Log struct {
 	dir      string
 	writable func() bool
-	room     int64                // size limit of each file
-	syncFile func(*os.File) error // replaced by tests
-	marked   atomic.Bool          // the format file names this release's format
+	room     int64       // size limit of each file
+	marked   atomic.Bool // the format file names this release's format
 	buckets  [Buckets]bucket
 }
 
@@ -59,13 +59,13 @@ type bucket struct {
 
 // Open returns the history in dir, which is created on the first write. No file grows while writable returns false.
 func Open(dir string, writable func() bool) *Log {
-	l := &Log{dir: dir, writable: writable, room: maxBytes / Buckets, syncFile: (*os.File).Sync}
+	l := &Log{dir: dir, writable: writable, room: maxBytes / Buckets}
 	for i := range l.buckets {
 		b := &l.buckets[i]
 		b.path = filepath.Join(dir, fmt.Sprintf("%02x", i))
 		if info, err := os.Stat(b.path); err == nil { // any other error is reported on first use
 			b.size.Store(info.Size())
-			_ = os.Remove(b.path + halfWritten) // a crash may have left this file
+			_ = os.Remove(b.path + atomicfile.DraftSuffix) // a crash may have left this file
 		}
 	}
 	return l
@@ -113,7 +113,7 @@ func (l *Log) flush(b *bucket) error {
 	b.file.Lock()
 	defer b.file.Unlock()
 	pending, _ := b.waiting()
-	n, err := l.write(b.path, os.O_APPEND, pending, nil)
+	n, err := l.write(b.path, os.O_APPEND, pending)
 	b.size.Add(int64(n))
 	if err == nil {
 		b.written(len(pending), false)
@@ -145,8 +145,8 @@ func (b *bucket) written(n int, compacted bool) {
 	}
 }
 
-// write opens a file with the given mode and writes content. If syncFile is not nil, it is called before closing.
-func (l *Log) write(path string, mode int, content []byte, syncFile func(*os.File) error) (int, error) {
+// write opens a file with the given mode and writes content.
+func (l *Log) write(path string, mode int, content []byte) (int, error) {
 	mode |= os.O_WRONLY | os.O_CREATE
 	f, err := os.OpenFile(path, mode, 0o600)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -157,9 +157,6 @@ func (l *Log) write(path string, mode int, content []byte, syncFile func(*os.Fil
 		return 0, err
 	}
 	n, err := f.Write(content)
-	if err == nil && syncFile != nil {
-		err = syncFile(f)
-	}
 	return n, errors.Join(err, f.Close())
 }
 
@@ -226,7 +223,7 @@ func (l *Log) markFormat() error {
 	if err := l.checkFormat(); err != nil || l.marked.Load() {
 		return err
 	}
-	_, err := l.write(filepath.Join(l.dir, formatFile), os.O_TRUNC, fmt.Appendln(nil, formatVersion), nil)
+	_, err := l.write(filepath.Join(l.dir, formatFile), os.O_TRUNC, fmt.Appendln(nil, formatVersion))
 	if err == nil {
 		l.marked.Store(true)
 	}
@@ -234,8 +231,6 @@ func (l *Log) markFormat() error {
 }
 
 const (
-	halfWritten = ".new"
-
 	// keepStart is how long at most one of a user's records is kept beyond the retention period: the one that says
 	// what the user's state was at the start of that period.
 	keepStart = 7 * 24 * time.Hour
@@ -328,16 +323,13 @@ func (l *Log) Erase(erasures []Record, keep Retention) error {
 	return nil
 }
 
-// replace syncs the new file before it gets the old one's name. Otherwise a power cut could leave the bucket empty.
+// replace replaces a bucket's file, so that a power cut cannot leave it empty.
 func (l *Log) replace(path string, content []byte) error {
 	if err := l.markFormat(); err != nil {
 		return err
 	}
-	if _, err := l.write(path+halfWritten, os.O_TRUNC, content, l.syncFile); err != nil {
-		_ = os.Remove(path + halfWritten) // the file may not exist
-		return err
-	}
-	return os.Rename(path+halfWritten, path)
+	_ = os.Mkdir(l.dir, 0o700) // an operator may have deleted the folder; Rewrite reports any other failure
+	return atomicfile.Rewrite(path, content)
 }
 
 func byUser(content []byte) (users [][]Record) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rollcall/actors"
-	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory/groupcount"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -111,5 +111,5 @@ func (b *board) Shows(counts, rows string) {
 
 // StartWithGroups is like start, but the nodes speak a protocol that knows groups.
 func (n *Network) StartWithGroups(count int) []*PeerNode {
-	return n.StartSpeaking(count, cluster.DirectoryProtocol)
+	return n.StartSpeaking(count, peerversion.Directory)
 }

@@ -11,6 +11,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -52,7 +53,7 @@ type Failover struct {
 
 func InFailover(t *testing.T, f func(s *Failover)) {
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.StartSpeaking(3, cluster.StampedWrites)
+		nodes := n.StartSpeaking(3, peerversion.StampedWrites)
 		s := &Failover{Network: n, Old: nodes[0], Live: nodes[1], User: n.UserOn("n3", "writer")}
 		s.Phone = s.Live.Connect(s.User, "phone")
 		Wait(time.Second)

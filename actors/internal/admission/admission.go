@@ -15,6 +15,7 @@ import (
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 )
 
@@ -142,7 +143,7 @@ func (b *barriers) next(n *cluster.Node) (id string, ok bool) {
 }
 
 func takesBarriers(n *cluster.Node, m *topology.Member) bool {
-	return m.ID != n.ID && m.Roles&topology.Presence != 0 && m.Protocol >= env.ForwardProtocol
+	return m.ID != n.ID && m.Roles&topology.Presence != 0 && m.Protocol >= peerversion.Forwarding
 }
 
 // excess returns how much longer a round trip to a member took than the shortest one so far.

@@ -6,8 +6,8 @@ import (
 
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
-	"rollcall/actors/internal/env"
 	"rollcall/internal/base/online"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -29,7 +29,7 @@ func whileIsolated(t *testing.T, f func(*testing.T, isolated)) {
 	for _, owner := range []string{"n1", "n3"} {
 		t.Run("owner "+owner, func(t *testing.T) {
 			InNetwork(t, func(t *testing.T, n *Network) {
-				s := isolated{Network: n, nodes: n.StartSpeaking(3, env.StatementProtocol), user: n.UserOn(owner, "mover")}
+				s := isolated{Network: n, nodes: n.StartSpeaking(3, peerversion.Statements), user: n.UserOn(owner, "mover")}
 				s.phone, s.watcher = s.nodes[2].Connect(s.user, "phone"), s.nodes[0].Connect(Bob, "desk")
 				s.phone.PublishSession(1, presence.Busy, presence.ActInACall)
 				s.watcher.Add(s.user)
@@ -70,7 +70,7 @@ func (d lateAnswer) RoundTrip(done func()) { d.arrive <- done }
 func TestRepeatedSessionIsOlderThanAWriteAfterItsRoundTrip(t *testing.T) {
 	testkit.Slow(t)
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.StartSpeaking(3, env.StatementProtocol)
+		nodes := n.StartSpeaking(3, peerversion.Statements)
 		u := n.UserOn("n3", "mover")
 		phone := lateAnswer{nodes[2].Device(u, "phone"), make(chan func(), 8)}
 		phone.Speak()
@@ -212,7 +212,7 @@ func TestLastSignOfLifeDecidesBetweenTwoSides(t *testing.T) {
 }
 
 func TestEndOfAPartitionDoesNotRevealAHiddenDevice(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		s.nodes[0].MustPublish(s.user, Put(presence.PreferredKey, presence.Preferred{Availability: presence.Offline, Activity: presence.ActOffWork}, time.Now().Add(time.Hour)))
 		s.nodes[2].Connect(Carol, "laptop").Add(s.user)
 		Wait(5 * time.Second)
@@ -230,7 +230,7 @@ func TestEndOfAPartitionDoesNotRevealAHiddenDevice(t *testing.T) {
 func TestContestDoesNotDelayTheOfflineOfAHiddenUser(t *testing.T) {
 	for _, name := range []string{"a block", "appearing offline"} {
 		t.Run(name, func(t *testing.T) {
-			whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+			whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 				hide := Put(presence.PreferredKey, presence.Preferred{Availability: presence.Offline, Activity: presence.ActOffWork}, time.Now().Add(time.Hour))
 				if name == "a block" {
 					hide = Block(Carol, true)
@@ -252,7 +252,7 @@ func TestContestDoesNotDelayTheOfflineOfAHiddenUser(t *testing.T) {
 }
 
 func TestReturningClientGetsNoOfflineWhileASessionIsHeldBack(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		u, said := s.UserOn("n2", "other"), time.Now().Add(-time.Minute)
 		s.nodes[1].MustPublish(u, Note("n"))
 		s.nodes[1].Connect(Bob, "phone").Add(u)
@@ -284,7 +284,7 @@ func (s held) endElsewhere() {
 
 // A socket waits only for the answer to its last ping.
 func TestSlowDeviceIsPingedOnceForAContest(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		slow := lateAnswer{s.device, make(chan func(), 100)}
 		_, err := s.nodes[0].Attach(t.Context(), actors.Attach{Key: s.device.Key, Conn: slow})
 		testkit.Must(t, err)
@@ -297,7 +297,7 @@ func TestSlowDeviceIsPingedOnceForAContest(t *testing.T) {
 }
 
 func TestDepartureOfAContestedDeviceIsNotAnnouncedAsItsReturn(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(_ *testing.T, s held) {
 		s.device.SetDeaf(true)
 		s.endElsewhere()
 		Wait(100 * time.Millisecond)

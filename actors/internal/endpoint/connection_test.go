@@ -11,6 +11,7 @@ import (
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
 	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -199,7 +200,7 @@ func TestPublishWithoutAConnectionGetsAWholeLease(t *testing.T) {
 // An owner of release 0.1.0 expects a renewal within 30 s if it does not know the device's gateway.
 func TestLeasesAreRenewedSoonerForTheFirstRelease(t *testing.T) {
 	testkit.Slow(t)
-	for release, most := range map[uint32]time.Duration{2: 29 * time.Second, env.AfterFirstRelease: env.RenewLeaseEvery + time.Second} {
+	for release, most := range map[uint32]time.Duration{2: 29 * time.Second, peerversion.Subscriptions: env.RenewLeaseEvery + time.Second} {
 		InNetwork(t, func(t *testing.T, n *Network) {
 			nodes, _, _ := n.Calling()
 			for _, p := range nodes {

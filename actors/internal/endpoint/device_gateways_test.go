@@ -8,6 +8,7 @@ import (
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -49,7 +50,7 @@ func TestLateMessagesOfAnOldGatewayAreIgnored(t *testing.T) {
 func TestLateAttachmentDoesNotTakeAPublishingDevice(t *testing.T) {
 	testkit.Slow(t)
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.StartSpeaking(3, env.StatementProtocol-1)
+		nodes := n.StartSpeaking(3, peerversion.Statements-1)
 		u := n.UserOn("n3", "mover")
 		first := time.Now().UnixMilli()
 		Wait(time.Second)

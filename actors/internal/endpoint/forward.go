@@ -8,11 +8,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/inbound"
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/trouter"
@@ -65,7 +65,7 @@ func (g *Gateway) AckAt(ctx context.Context, u presence.UserID, a trouter.Addres
 		}
 		return l.Ack(seq)
 	}
-	if m.Protocol < env.ForwardProtocol {
+	if m.Protocol < peerversion.Forwarding {
 		return errOlderGateway
 	}
 	_, err := forward[*messages.EndpointAcked](ctx, g, a.Node, &messages.EndpointAck{User: messages.FromUser(u), Endpoint: a.Endpoint, Seq: seq})
@@ -150,7 +150,7 @@ func (g *Gateway) askGateways(m *messages.FindEndpoint) (answers chan endpointLo
 	for _, to := range members {
 		switch {
 		case to.ID == g.Node.ID || to.Roles&topology.Gateway == 0:
-		case to.Protocol < env.ForwardProtocol:
+		case to.Protocol < peerversion.Forwarding:
 			notFound = errOlderGateway
 		default:
 			asked++

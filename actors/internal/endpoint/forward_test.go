@@ -7,8 +7,8 @@ import (
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/endpoint"
-	"rollcall/cluster"
 	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -131,7 +131,7 @@ func TestEndpointIsNotFoundOnlyIfAllGatewaysAnswer(t *testing.T) {
 		_, err := s.Old.PublishAt(ctx, Carol, []string{"phone"}, busy)
 		s.WantsError(err, messages.ErrBadID)
 
-		s.Speak(cluster.StampedWrites, "n2")
+		s.Speak(peerversion.StampedWrites, "n2")
 		s.WantsError(s.PublishAt(ctx, s.Old, presence.Busy, presence.ActInACall), messages.ErrOldMember)
 		s.WantsError(s.Old.AckAt(ctx, s.User, s.Phone.Welcomed().Address, 1), messages.ErrOldMember)
 

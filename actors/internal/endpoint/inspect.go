@@ -9,6 +9,7 @@ import (
 
 	"rollcall/actors/internal/env"
 	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -157,7 +158,7 @@ func (g *Gateway) Deliveries(ctx context.Context, u presence.UserID, version pre
 	if c.watched == nil && everybody {
 		return nil, nil
 	}
-	if m, ok := g.Node.Table().Member(g.Node.Towards(u.Shard())); ok && m.ID != g.Node.ID && m.Protocol < cluster.SurveyProtocol {
+	if m, ok := g.Node.Table().Member(g.Node.Towards(u.Shard())); ok && m.ID != g.Node.ID && m.Protocol < peerversion.Surveys {
 		return nil, messages.ErrOldMember.With("the user's node, " + m.ID + ", is of an older release")
 	}
 	var err error

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"rollcall/actors/internal/env"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 )
 
@@ -18,7 +19,7 @@ func (d *deviceSession) renewLease() {
 	if !e.gw.UsesLeases() || !d.word().Here() {
 		return
 	}
-	if d.renewed = !d.renewed; d.renewed || e.gw.HasMemberBefore(env.AfterFirstRelease) { // 0.1.0 expects one every 30 s
+	if d.renewed = !d.renewed; d.renewed || e.gw.HasMemberBefore(peerversion.Subscriptions) { // 0.1.0 expects one every 30 s
 		d.state()
 	}
 }

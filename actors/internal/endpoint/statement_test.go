@@ -13,6 +13,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/flapping"
 	"rollcall/internal/base/online"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -70,7 +71,7 @@ func (s held) endsAfter(d time.Duration) {
 }
 
 func TestStandInDoesNotWaitForTheHungOwnersAnswer(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		s.device.Link.Closed()
 		Wait(presence.DefaultPolicy(s.user.Tenant).Grace - time.Second)
 		s.Losing(func(from, to string, _ *messages.Envelope) bool { return from == "n2" || to == "n2" })
@@ -85,7 +86,7 @@ func TestStandInDoesNotWaitForTheHungOwnersAnswer(t *testing.T) {
 }
 
 func TestConnectedDeviceCostsNoMessages(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		for _, kind := range []string{"Publish", "SessionInquiry", "InterestReset"} {
 			sent, _ := s.CountSent(kind)
 			if Wait(online.MaxSilence / 2); sent.Load() != 0 {
@@ -97,7 +98,7 @@ func TestConnectedDeviceCostsNoMessages(t *testing.T) {
 }
 
 func TestSilentDeviceGetsAShortGraceToo(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		p := presence.DefaultPolicy(Home)
 		p.Grace = 5 * time.Second
 		_, err := s.nodes[0].SetPolicy(t.Context(), p)
@@ -110,7 +111,7 @@ func TestSilentDeviceGetsAShortGraceToo(t *testing.T) {
 
 func TestDeviceThatReconnectsInItsSleepGetsNoSecondGrace(t *testing.T) {
 	for _, gateway := range []int{0, 2} {
-		whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+		whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 			testkit.Must(t, s.device.Link.Sleep(true))
 			Wait(10 * time.Second)
 			testkit.Must(t, s.nodes[gateway].Connect(s.user, "desk").Link.Sleep(true))
@@ -120,7 +121,7 @@ func TestDeviceThatReconnectsInItsSleepGetsNoSecondGrace(t *testing.T) {
 }
 
 func TestLostDepartureIsRepeated(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(_ *testing.T, s held) {
 		s.lose("Publish", "InterestDigest")
 		s.device.Link.Closed()
 		Wait(time.Second)
@@ -130,7 +131,7 @@ func TestLostDepartureIsRepeated(t *testing.T) {
 }
 
 func TestDepartureOutlivesTheOwnerAndTheGateway(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(_ *testing.T, s held) {
 		s.watcher = s.nodes[2].Connect(Carol, "desk")
 		s.watcher.Add(s.user)
 		s.device.Link.Closed()
@@ -143,7 +144,7 @@ func TestDepartureOutlivesTheOwnerAndTheGateway(t *testing.T) {
 }
 
 func TestOwnerThatReturnsBeginsNoGraceAgain(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		s.watcher = s.nodes[2].Connect(Carol, "desk")
 		s.watcher.Add(s.user)
 		_, err := s.nodes[0].MoveEndpoints(t.Context(), endpoint.Drain{})
@@ -164,7 +165,7 @@ func TestOwnerThatReturnsBeginsNoGraceAgain(t *testing.T) {
 }
 
 func TestLateStatementDoesNotKeepADeviceThatHasLeft(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		late := s.nextPublish()
 		s.nodes[0].Cluster().Lost("n2")
 		Wait(10 * time.Second)
@@ -176,7 +177,7 @@ func TestLateStatementDoesNotKeepADeviceThatHasLeft(t *testing.T) {
 }
 
 func TestOwnerAsksBeforeItEndsASession(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(_ *testing.T, s held) {
 		s.device.Link.Closed()
 		Wait(defaultGrace - time.Second)
 		s.lose("Publish", "Subscribe")
@@ -187,7 +188,7 @@ func TestOwnerAsksBeforeItEndsASession(t *testing.T) {
 }
 
 func TestConnectionThatWasOpenedEarlierMayBeUsedLater(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		s.device.Link.Closed()
 		Wait(time.Second)
 		_, err := s.nodes[0].Attach(t.Context(), endpoint.Attach{Key: s.device.Key, Conn: s.device, Opened: time.Now().Add(-time.Minute)})
@@ -199,7 +200,7 @@ func TestConnectionThatWasOpenedEarlierMayBeUsedLater(t *testing.T) {
 
 // The endpoint has ended before any of its statements has arrived, and the link flaps.
 func TestDigestFindsADepartureThatNobodyRepeats(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(_ *testing.T, s held) {
 		s.Losing(func(from, _ string, _ *messages.Envelope) bool { return from == "n1" })
 		s.device.Link.Closed()
 		Wait(2 * endpoint.EndpointGrace)
@@ -216,7 +217,7 @@ func TestDigestFindsADepartureThatNobodyRepeats(t *testing.T) {
 
 func TestGatewayThatOnlyGossipsIsLostUntilItAnswers(t *testing.T) {
 	testkit.Slow(t)
-	whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(_ *testing.T, s held) {
 		s.Losing(func(from, _ string, _ *messages.Envelope) bool { return from == "n1" })
 		Wait(online.MaxSilence)
 		s.watcher.NeverSaw(presence.Offline)
@@ -232,7 +233,7 @@ func TestGatewayThatOnlyGossipsIsLostUntilItAnswers(t *testing.T) {
 func TestBacklogEndsOnlyTheSessionsOfDevicesThatHaveLeft(t *testing.T) {
 	testkit.Slow(t)
 	for _, backlog := range []time.Duration{defaultGrace / 2, 50 * time.Second, 2 * time.Minute} {
-		whileHeld(t, env.StatementProtocol, func(_ *testing.T, s held) {
+		whileHeld(t, peerversion.Statements, func(_ *testing.T, s held) {
 			s.Delay("n2", backlog)
 			Wait(5 * time.Minute)
 			s.watcher.NeverSaw(presence.Offline)
@@ -248,7 +249,7 @@ func TestBacklogEndsOnlyTheSessionsOfDevicesThatHaveLeft(t *testing.T) {
 }
 
 func TestDeviceThatMovedToADeadGatewayGoesOffline(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		moved := &messages.Subscribe{Endpoint: "desk", Gateway: "dead", Attached: time.Now().UnixMilli()}
 		testkit.Must(t, s.nodes[1].Cluster().Tell(cluster.User(s.user), moved))
 		s.endsAfter(defaultGrace)
@@ -256,7 +257,7 @@ func TestDeviceThatMovedToADeadGatewayGoesOffline(t *testing.T) {
 }
 
 func TestLeasesAreRenewedBesideAnEarlierRelease(t *testing.T) {
-	whileHeld(t, env.StatementProtocol-1, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements-1, func(t *testing.T, s held) {
 		sent, _ := s.CountSent("Publish")
 		if Wait(4 * env.RenewLeaseEvery); sent.Load() < 4 {
 			t.Errorf("%d renewals were sent", sent.Load())
@@ -267,7 +268,7 @@ func TestLeasesAreRenewedBesideAnEarlierRelease(t *testing.T) {
 }
 
 func TestLeaseOfAnEarlierReleaseOutlastsALostRenewalButNotItsGateway(t *testing.T) {
-	whileHeld(t, env.StatementProtocol-1, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements-1, func(t *testing.T, s held) {
 		s.device.Link.Closed()
 		Wait(time.Second)
 		gateway, attached := s.nodes[2].Self.Name(), time.Now().UnixMilli()
@@ -289,7 +290,7 @@ func TestLeaseOfAnEarlierReleaseOutlastsALostRenewalButNotItsGateway(t *testing.
 
 // At the end of a partition, a publish that was held up arrives before its gateway is a member again.
 func TestLateNewsWaitsForAGatewayThatMayBeReturning(t *testing.T) {
-	whileHeld(t, env.StatementProtocol, func(t *testing.T, s held) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
 		late := s.nextPublish()
 		s.device.PublishSession(2, presence.Away, presence.ActAway)
 		s.KillNode("n1")

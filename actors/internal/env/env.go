@@ -15,6 +15,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/clock"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/policy"
 	"rollcall/internal/replicated/restores"
@@ -48,32 +49,6 @@ const RegisterAgainWithin = 500 * time.Millisecond
 
 // ControlTime is the timeout of a request that is addressed to a node and not to an actor.
 const ControlTime = 5 * time.Second
-
-// AfterFirstRelease is the lowest protocol version of a node that is newer than release 0.1.0. Nodes with a
-// lower version store no subscriptions and expect more frequent lease renewals.
-const AfterFirstRelease = 3
-
-// ForwardProtocol is the first version of the protocol between nodes that forwards
-// acknowledgements, device publishes and tickets. An older member drops them without an answer.
-const ForwardProtocol = 6
-
-// StatementProtocol is the first version of the protocol between nodes that has messages.Statement.
-const StatementProtocol = 11
-
-// AbsenceProtocol is the first version of the protocol between nodes that keeps a status without a device, and the
-// places and ShowReturn of working hours.
-const AbsenceProtocol = 9
-
-// mirrorProtocol is the first protocol version in which an application's session may have any pair of
-// [presence.CheckAppSource].
-const mirrorProtocol = 11
-
-// RoomProtocol is the first version of the protocol between nodes that has rooms.
-const RoomProtocol = 9
-
-// RoomCensusProtocol is the first version of the protocol between nodes that lists rooms, and tells whether a room may lack
-// members.
-const RoomCensusProtocol = 11
 
 // Env is one node's set of shared services. Its fields do not change once the node has started.
 type Env struct {
@@ -140,28 +115,28 @@ type oldestMember struct {
 }
 
 // UsesLeases reports whether a running member keeps devices online by leases and not by statements.
-func (e *Env) UsesLeases() bool { return e.HasMemberBefore(StatementProtocol) }
+func (e *Env) UsesLeases() bool { return e.HasMemberBefore(peerversion.Statements) }
 
 // RequireSettings returns an error while the cluster has a member that is too old for the newer settings: opt-in,
 // mutual hiding, presence without a device, plans, working hours and keyed calendars. Such a member would ignore them.
 func (e *Env) RequireSettings() error {
-	return e.Tables.Require(cluster.DirectoryProtocol, "would ignore this setting")
+	return e.Tables.Require(peerversion.Directory, "would ignore this setting")
 }
 
 // RequireSupport returns an error if a mutation sets something that a member of an earlier release would ignore.
 func (e *Env) RequireSupport(ms []presence.Mutation) error {
 	for i := range ms {
 		if lost := lostBeforeAbsenceProtocol(ms[i].Value); lost != "" {
-			return e.Tables.Require(AbsenceProtocol, "cannot keep "+lost)
+			return e.Tables.Require(peerversion.Absence, "cannot keep "+lost)
 		}
 		if s, ok := ms[i].Value.(presence.Session); ok && s.Mirrors() {
-			return e.Tables.Require(mirrorProtocol, "refuses this status from an application")
+			return e.Tables.Require(peerversion.MirroredStates, "refuses this status from an application")
 		}
 		if ms[i].Op != presence.Put || !ms[i].Key.Setting() {
 			continue
 		}
 		if _, calendar := ms[i].Key.CalendarID(); calendar {
-			return e.Tables.Require(cluster.DirectoryProtocol, "cannot keep a calendar with a key")
+			return e.Tables.Require(peerversion.Directory, "cannot keep a calendar with a key")
 		}
 		return e.RequireSettings()
 	}

@@ -17,6 +17,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/condition"
 	"rollcall/internal/base/condition/conditiontest"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/groupcount"
 	"rollcall/internal/testkit"
@@ -333,7 +334,7 @@ func TestGroupIsRefusedWithAReleasedMember(t *testing.T) {
 		Wait(groupPace)
 		b.Shows("5 Offline", "")
 		released := nodes[1].Self
-		released.Protocol = cluster.DirectoryProtocol - 1
+		released.Protocol = peerversion.Directory - 1
 		nodes[0].Cluster().SetMembers([]topology.Member{nodes[0].Self, released})
 		Wait(groupSoon)
 		if last, _ := b.Frames(); !errors.Is(last.Err, messages.ErrOldMember) {

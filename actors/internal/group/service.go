@@ -19,8 +19,8 @@ import (
 	"rollcall/actors/internal/endpoint"
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/room"
-	"rollcall/cluster"
 	"rollcall/internal/base/condition"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/groupcount"
 	"rollcall/presence"
@@ -187,7 +187,7 @@ func (s *Service) poll() {
 
 func (s *Service) onTick() {
 	s.tick++
-	mixed := s.env.HasMemberBefore(cluster.DirectoryProtocol)
+	mixed := s.env.HasMemberBefore(peerversion.Directory)
 	for id, t := range s.tenants {
 		s.reload(t, s.env.Directory(id))
 		for _, g := range t.groups {

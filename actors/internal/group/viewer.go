@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/groupcount"
 	"rollcall/messages"
@@ -119,7 +119,7 @@ func (s *Service) resolve(t presence.TenantID, r *Request) (err error) {
 	if err := r.check(); err != nil {
 		return err
 	}
-	if s.env.HasMemberBefore(cluster.DirectoryProtocol) {
+	if s.env.HasMemberBefore(peerversion.Directory) {
 		return errOldMember
 	}
 	r.Group, err = findGroup(s.env.Directory(t), r.Group)

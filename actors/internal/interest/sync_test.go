@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	. "rollcall/actors/internal/actortest"
-	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/interest"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 )
 
 func TestOnlyAnOlderGatewayGetsAnEmptyBitmap(t *testing.T) {
-	for protocol, want := range map[uint32]bool{env.StatementProtocol - 1: true, env.StatementProtocol: false} {
+	for protocol, want := range map[uint32]bool{peerversion.Statements - 1: true, peerversion.Statements: false} {
 		t.Run(fmt.Sprint("protocol ", protocol), func(t *testing.T) {
 			InNetwork(t, func(t *testing.T, n *Network) {
 				n.StartSpeaking(2, protocol)[0].Connect(Bob, "desk").Add(n.UserOn("n2", "user"))

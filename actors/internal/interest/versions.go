@@ -2,6 +2,7 @@ package interest
 
 import (
 	"rollcall/actors/internal/env"
+	"rollcall/internal/base/peerversion"
 	"rollcall/presence"
 	"rollcall/shard"
 )
@@ -9,13 +10,10 @@ import (
 // Release 1.0.0 and earlier compare the newest version that a gateway was sent, and know no checksum of content. Gateways
 // and owners keep a second Sums for them.
 
-// contentProtocol is the first version of the protocol between nodes whose registrations and digests compare content.
-const contentProtocol = 11
-
 // ComparesContent reports whether the member with the given ID compares content, and not only versions.
 func ComparesContent(e *env.Env, id string) bool {
 	m, _ := e.Node.Table().Member(id)
-	return id == e.Node.ID || m.Protocol >= contentProtocol
+	return id == e.Node.ID || m.Protocol >= peerversion.ContentDigests
 }
 
 // VersionShare is one user's part of a checksum of versions.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/actors/internal/env"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -65,7 +65,7 @@ type followed struct {
 // Follow calls each with the members of all rooms of an application's tenant whose names have the prefix, as events of
 // entering. It then calls each for further events, and at least once a second, until each or the rooms fail, or ctx is done.
 func (s *Service) Follow(ctx context.Context, application presence.UserID, prefix string, each func(Progress) error) error {
-	if s.env.HasMemberBefore(env.RoomCensusProtocol) {
+	if s.env.HasMemberBefore(peerversion.RoomCensus) {
 		return errOldCensus
 	}
 	f := &follower{service: s, prefix: prefix, wake: make(chan struct{}, 1), rooms: map[string]*followed{}}
@@ -98,7 +98,7 @@ func (f *follower) run(ctx context.Context, each func(Progress) error) error {
 		err := f.take(&p, now)
 		switch begun = begun || !f.sweptAt.IsZero() && f.unanswered == 0; {
 		case err != nil:
-		case s.env.HasMemberBefore(env.RoomCensusProtocol):
+		case s.env.HasMemberBefore(peerversion.RoomCensus):
 			err = errOldCensus
 		case begun:
 			err, p.Events = each(p), nil

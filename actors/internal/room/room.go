@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"rollcall/actors/internal/env"
 	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 )
 
@@ -130,7 +130,7 @@ func (r *room) onComplete(m *messages.RoomNews, now time.Time) {
 		w.noteRoundTrip(now.Sub(r.syncAt.Add(-syncTimeout)))
 	}
 	r.synced, r.syncs, r.syncedAt, r.unsureUntil = true, 0, now, now.Add(time.Duration(m.UnsureMs)*time.Millisecond)
-	if owner.ID != w.env.Node.ID && owner.Protocol < env.RoomCensusProtocol { // it answers before it has all lists
+	if owner.ID != w.env.Node.ID && owner.Protocol < peerversion.RoomCensus { // it answers before it has all lists
 		r.unsureUntil = w.history.lastChange(now).Add(w.grace(r.tenant.id))
 	}
 	for gateway, l := range r.copies {

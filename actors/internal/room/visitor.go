@@ -9,7 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"rollcall/actors/internal/env"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -115,7 +115,7 @@ func (s *Service) admit(name string) error {
 }
 
 func (s *Service) checkMembers() error {
-	if s.env.HasMemberBefore(env.RoomProtocol) {
+	if s.env.HasMemberBefore(peerversion.Rooms) {
 		return errOldMember
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"rollcall/actors/internal/handoff"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/base/policysetting"
 	"rollcall/internal/replicated/policy"
 	"rollcall/messages"
@@ -160,7 +161,7 @@ func (c *Client) SetPolicyIf(ctx context.Context, p presence.Policy, versions []
 	if len(versions) == 0 {
 		return p, ErrPolicyVersion
 	}
-	if c.Env.HasMemberBefore(cluster.StampedWrites) { // an older owner ignores the condition, so check it here too
+	if c.Env.HasMemberBefore(peerversion.StampedWrites) { // an older owner ignores the condition, so check it here too
 		c.condition.Lock()
 		defer c.condition.Unlock()
 		known, err := c.Env.Policies.Known(p.Tenant)
@@ -196,7 +197,7 @@ func (c *Client) setPolicy(ctx context.Context, p presence.Policy, ifMatch []uin
 	if err != nil {
 		return p, err
 	}
-	if p, err = messages.ToPolicy(a.Policy); err == nil && c.Env.HasMemberBefore(policy.OneWriteProtocol) {
+	if p, err = messages.ToPolicy(a.Policy); err == nil && c.Env.HasMemberBefore(peerversion.OnePolicyWrite) {
 		// An owner of an earlier release has stored only the whole policy. If this fails, all its settings count as written.
 		_ = edit.Write(context.WithoutCancel(ctx), p)
 	}

@@ -11,6 +11,7 @@ import (
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/clusterdata/clusterhistory"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -128,7 +129,7 @@ func (c *Client) ShowsLastSeen(ctx context.Context, u presence.UserID) (bool, er
 
 // Settings returns a record with the settings and plans of u.
 func (c *Client) Settings(ctx context.Context, u presence.UserID) (*presence.Record, error) {
-	if c.Env.HasMemberBefore(cluster.DirectoryProtocol) { // it may be the owner, and would leave them out
+	if c.Env.HasMemberBefore(peerversion.Directory) { // it may be the owner, and would leave them out
 		return nil, c.Env.RequireSettings()
 	}
 	m, err := env.Ask[*messages.Sources](ctx, c.Env, cluster.User(u), &messages.ReadSources{User: messages.FromUser(u)})

@@ -13,14 +13,12 @@ import (
 	"rollcall/cluster"
 	"rollcall/internal/base/inbound"
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/persistence"
 	"rollcall/presence"
 )
-
-// finalErasureProtocol is the first version of the protocol between nodes whose stores honour a final erasure.
-const finalErasureProtocol = 8
 
 // Erasure is the outcome of Erase.
 type Erasure struct {
@@ -133,7 +131,7 @@ func (u *user) onErase(ctx actor.Context, m *messages.Erase) {
 		f.waiters[0].stamp, f.erases, f.announceAlways = at, true, true
 	}
 	f.elements = r.Erase(at)
-	if r.env.Tables.Older(finalErasureProtocol) == "" {
+	if r.env.Tables.Older(peerversion.FinalErasure) == "" {
 		f.elements[0] = persistence.FinalErasure(f.elements[0])
 		r.Merge(f.elements[0])
 	}

@@ -7,10 +7,10 @@ import (
 
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
-	"rollcall/actors/internal/env"
 	"rollcall/cluster"
 	"rollcall/internal/base/inbound"
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -21,7 +21,7 @@ import (
 func TestErasureIsObeyedWhileNoDiskStoresIt(t *testing.T) {
 	InNetwork(t, func(t *testing.T, n *Network) {
 		n.KeepsHistory = true
-		nodes := n.StartSpeaking(3, replicated.Protocol)
+		nodes := n.StartSpeaking(3, peerversion.ReplicatedTable)
 		u := n.UserOn("n1", "pub")
 		d := nodes[1].Connect(Bob, "desk")
 		d.Add(u)
@@ -53,7 +53,7 @@ func TestErasureKeepsALaterWrite(t *testing.T) {
 	for _, interrupted := range []bool{true, false} {
 		InNetwork(t, func(t *testing.T, n *Network) {
 			n.KeepsHistory = true
-			nodes := n.StartSpeaking(2, replicated.Protocol)
+			nodes := n.StartSpeaking(2, peerversion.ReplicatedTable)
 			u := n.UserOn("n1", "pub")
 			nodes[0].MustPublish(u, Put(presence.NoteKey, presence.Note{Content: "before"}, time.Time{}))
 			Wait(time.Second)
@@ -81,7 +81,7 @@ func TestErasureKeepsALaterWrite(t *testing.T) {
 // A node that has missed an erasure brings back a watch list and a subscription, which the erasure could not end.
 func TestListsFromBeforeAnErasureDoNotCount(t *testing.T) {
 	InNetwork(t, func(t *testing.T, n *Network) {
-		w := n.StartSpeaking(2, env.AfterFirstRelease)[0]
+		w := n.StartSpeaking(2, peerversion.Subscriptions)[0]
 		var host hosted
 		w.HostSubscriptions(actors.SubscriptionHost{Take: host.take})
 		u := n.UserOn("n1", "maker")
@@ -108,7 +108,7 @@ func TestListsFromBeforeAnErasureDoNotCount(t *testing.T) {
 }
 
 func TestErasureIsFinalUnlessAMemberNeedsTombstones(t *testing.T) {
-	for protocol, want := range map[uint32]bool{cluster.DirectoryProtocol - 1: false, cluster.DirectoryProtocol: true} {
+	for protocol, want := range map[uint32]bool{peerversion.Directory - 1: false, peerversion.Directory: true} {
 		InNetwork(t, func(t *testing.T, n *Network) {
 			w, u := n.StartSpeaking(2, protocol)[0], n.UserOn("n1", "pub")
 			_, err := NodeOf(w.System).Request(t.Context(), cluster.User(u), &messages.Erase{})
@@ -124,7 +124,7 @@ func TestErasureIsFinalUnlessAMemberNeedsTombstones(t *testing.T) {
 
 func TestErasureIsRefusedIfTheOwnerCannotErase(t *testing.T) {
 	InNetwork(t, func(t *testing.T, n *Network) {
-		w := n.StartSpeaking(2, env.AfterFirstRelease)[0]
+		w := n.StartSpeaking(2, peerversion.Subscriptions)[0]
 		_, err := w.Erase(t.Context(), n.UserOn("n2", "pub"))
 		wantCode(t, err, "older_member")
 	})

@@ -10,6 +10,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/online"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -135,7 +136,7 @@ func (all *inquiries) send(users []*inquiry) {
 	}
 	names := []string{node.Name}
 	for _, g := range node.Table().Members {
-		if g.ID != node.ID && g.Roles&topology.Gateway != 0 && g.Protocol >= env.StatementProtocol {
+		if g.ID != node.ID && g.Roles&topology.Gateway != 0 && g.Protocol >= peerversion.Statements {
 			names = append(names, g.Name())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/endcause"
 	"rollcall/internal/base/online"
+	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -59,7 +60,7 @@ func (s *sessions) adoptedLease(e presence.Element, now time.Time) presence.Elem
 // endedLease gives a tombstone the stamp by which an earlier release tells an owner's end from a sign-out. Such a member
 // may be cut off just now.
 func (s *sessions) endedLease(e presence.Element, now time.Time) presence.Element {
-	if r := s.record; r.env.UsesLeases() || r.env.Tables.Older(env.StatementProtocol) != "" {
+	if r := s.record; r.env.UsesLeases() || r.env.Tables.Older(peerversion.Statements) != "" {
 		e.Stamp = presence.Stamp{Version: r.clock.Next(now), Node: r.env.Seed}
 	}
 	return e

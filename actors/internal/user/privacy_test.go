@@ -7,7 +7,7 @@ import (
 
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
-	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -16,7 +16,7 @@ import (
 // privately runs f on three nodes of this release. set changes the home tenant's rules.
 func privately(t *testing.T, f func(t *testing.T, n *Network, nodes []*PeerNode, set func(optIn, mutual bool))) {
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.StartSpeaking(3, cluster.DirectoryProtocol)
+		nodes := n.StartSpeaking(3, peerversion.Directory)
 		f(t, n, nodes, func(optIn, mutual bool) {
 			t.Helper()
 			p := presence.DefaultPolicy(Home)

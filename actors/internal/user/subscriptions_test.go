@@ -9,8 +9,8 @@ import (
 
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
-	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/subscription"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -41,7 +41,7 @@ func (h *hosted) newest() (x actors.HostedSubscription, count int) {
 func TestSubscriptionFollowsItsOwner(t *testing.T) {
 	testkit.Slow(t)
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.StartSpeaking(3, env.AfterFirstRelease-1)
+		nodes := n.StartSpeaking(3, peerversion.Subscriptions-1)
 		var at [3]hosted
 		for i, p := range nodes {
 			p.HostSubscriptions(actors.SubscriptionHost{Take: at[i].take})
@@ -51,7 +51,7 @@ func TestSubscriptionFollowsItsOwner(t *testing.T) {
 			t.Fatalf("beside members that would lose it: %v", err)
 		}
 		for _, p := range nodes {
-			p.Self.Protocol = env.AfterFirstRelease
+			p.Self.Protocol = peerversion.Subscriptions
 		}
 		n.Members("n1", "n2", "n3")
 		n.Settle()
@@ -107,7 +107,7 @@ func TestSubscriptionFollowsItsOwner(t *testing.T) {
 func TestSubscriptionIsReleasedByTheOthers(t *testing.T) {
 	testkit.Slow(t)
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.StartSpeaking(3, env.AfterFirstRelease)
+		nodes := n.StartSpeaking(3, peerversion.Subscriptions)
 		key := actors.EndpointKey{User: n.UserOn("n1", "maker"), ID: "one"}
 		if known := nodes[0].TakeOverSubscription(t.Context(), key); known != nil {
 			t.Errorf("nobody has told the receiver of %v", known)
@@ -135,7 +135,7 @@ func TestSubscriptionIsReleasedByTheOthers(t *testing.T) {
 // States that a client already has are not sent again, but newer ones are.
 func TestEndpointSkipsVersionsThatItsClientHas(t *testing.T) {
 	InNetwork(t, func(t *testing.T, n *Network) {
-		nodes := n.StartSpeaking(2, env.AfterFirstRelease)
+		nodes := n.StartSpeaking(2, peerversion.Subscriptions)
 		same, changed := n.UserOn("n1", "same"), n.UserOn("n2", "changed")
 		has := map[presence.UserID]presence.Version{}
 		for _, u := range []presence.UserID{same, changed} {

@@ -1,22 +1,22 @@
 package health
 
-import "slices"
+import (
+	"slices"
 
-// HandoverProtocol is the first version of the protocol between nodes whose drains wait for confirmed copies. Earlier
-// releases count a member as replaced without them.
-const HandoverProtocol = 10
+	"rollcall/internal/base/peerversion"
+)
 
 // absentees merges the rosters of the nodes that answered, and returns the absent members by id.
 //
 // A node that was down may not know that a member has been replaced or forgotten. So if gossip no longer lists a
 // member, one node can overrule the others: the member is left out if a node that already kept a roster when the member
-// disappeared does not report it as absent. A node before HandoverProtocol does not overrule a later one.
+// disappeared does not report it as absent. A node before peerversion.ConfirmedDrains does not overrule a later one.
 func absentees(listed []Node) map[string]Member {
 	answered := where(listed, hasFigures)
 	absent, strict := map[string]Member{}, map[string]bool{}
 	for _, n := range answered {
 		for _, m := range n.Figures.Absent {
-			strict[m.ID] = strict[m.ID] || n.Protocol >= HandoverProtocol
+			strict[m.ID] = strict[m.ID] || n.Protocol >= peerversion.ConfirmedDrains
 			if known, ok := absent[m.ID]; !ok || m.Since.Before(known.Since) {
 				absent[m.ID] = m
 			}
@@ -27,7 +27,7 @@ func absentees(listed []Node) map[string]Member {
 			continue
 		}
 		for _, n := range answered {
-			witness := n.Figures.RemembersSince.Before(m.Since) && (n.Protocol >= HandoverProtocol || !strict[id])
+			witness := n.Figures.RemembersSince.Before(m.Since) && (n.Protocol >= peerversion.ConfirmedDrains || !strict[id])
 			if witness && !slices.ContainsFunc(n.Figures.Absent, func(a Member) bool { return a.ID == id }) {
 				delete(absent, id)
 			}

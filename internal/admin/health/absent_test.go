@@ -1,13 +1,17 @@
 package health
 
-import "testing"
+import (
+	"testing"
+
+	"rollcall/internal/base/peerversion"
+)
 
 func TestEarlierReleaseDoesNotOverruleAnAbsence(t *testing.T) {
-	for protocol, want := range map[uint32]Level{HandoverProtocol - 1: Degraded, HandoverProtocol: Well} {
+	for protocol, want := range map[uint32]Level{peerversion.ConfirmedDrains - 1: Degraded, peerversion.ConfirmedDrains: Well} {
 		v := healthy(4)
 		v.lose(3, Left)
 		v.Nodes = v.Nodes[:3]
-		v.Nodes[0].Protocol, v.Nodes[1].Protocol, v.Nodes[1].Figures.Absent = HandoverProtocol, protocol, nil
+		v.Nodes[0].Protocol, v.Nodes[1].Protocol, v.Nodes[1].Figures.Absent = peerversion.ConfirmedDrains, protocol, nil
 		if r := Judge(*v); r.Verdict != want {
 			t.Errorf("with a witness of protocol %d: %s, %v", protocol, r.Verdict, r.Reasons)
 		}

@@ -2,10 +2,9 @@ package health
 
 import (
 	"slices"
-)
 
-// defaultsProtocol is the first protocol between nodes whose members follow a default policy.
-const defaultsProtocol = 9
+	"rollcall/internal/base/peerversion"
+)
 
 // Tenants describes how a node treats the tenants that have no policy of their own.
 type Tenants struct {
@@ -25,7 +24,7 @@ func (j *judgement) checkDefaultPolicy() {
 	}
 	older := where(j.Nodes, func(n Node) bool {
 		_, absent := j.absent[n.ID]
-		return (n.Live() || absent) && n.Protocol != 0 && n.Protocol < defaultsProtocol
+		return (n.Live() || absent) && n.Protocol != 0 && n.Protocol < peerversion.DefaultPolicy
 	})
 	others := where(j.answered, func(n Node) bool { return n.Figures.Tenants.DefaultPolicy != chosen[0].Figures.Tenants.DefaultPolicy })
 	if len(older) > 0 {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rollcall/internal/admin/health"
+	"rollcall/internal/base/peerversion"
 )
 
 // Copies says what is known about other nodes' copies of a member's data. When two records differ about the same
@@ -52,7 +53,7 @@ func (r *Record) Doubtful() []Entry {
 
 // leftWithData reports whether the member has left without the confirmation that its release waits for.
 func (e Entry) leftWithData() bool {
-	return e.State == health.Left && e.Protocol >= health.HandoverProtocol && e.Copies < Single
+	return e.State == health.Left && e.Protocol >= peerversion.ConfirmedDrains && e.Copies < Single
 }
 
 // NotHandedOver returns the ids of the absent members whose drain has failed, or has found no member that stays.

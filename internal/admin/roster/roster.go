@@ -19,6 +19,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/admin/health"
+	"rollcall/internal/base/atomicfile"
 )
 
 // Roster is one node's list. Its methods are safe for concurrent use, and its reads never block.
@@ -136,16 +137,7 @@ func (r *Roster) save(record *Record) error {
 	if err != nil || r.file == "" || bytes.Equal(text, r.written) {
 		return err
 	}
-	f, err := os.OpenFile(r.file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	// Without the sync, a loss of power could empty the files of all nodes at once.
-	_, err = f.Write(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), r.file)
-	}
-	if err == nil {
+	if err = atomicfile.Rewrite(r.file, text); err == nil {
 		r.written = text
 	}
 	return err

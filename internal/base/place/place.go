@@ -16,8 +16,6 @@ import (
 const (
 	// Prefix precedes the name of a place in a path.
 	Prefix = "/at/"
-	// Protocol is the first version of the protocol between nodes whose nodes serve paths with a place.
-	Protocol = 11
 )
 
 // Of returns the path of a tenant's place. All nodes and releases must agree on it.

@@ -19,6 +19,7 @@ import (
 	"rollcall/cluster/ratelog"
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/condition"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated/policy"
 	"rollcall/messages"
 	"rollcall/panics"
@@ -28,7 +29,6 @@ import (
 )
 
 const (
-	minProtocol   = 4   // the first version of the protocol between nodes that supports a history
 	readers       = 2   // goroutines that answer requests
 	maxQueued     = 256 // requests that may wait for a reader
 	flushInterval = time.Second
@@ -97,7 +97,7 @@ func (s *Service) Enabled() bool { return s.cfg.Files != nil }
 
 // SupportedBy reports whether a member runs a release that supports the history.
 func (s *Service) SupportedBy(m topology.Member) bool {
-	return m.ID == s.cfg.Node.ID || m.Protocol >= minProtocol
+	return m.ID == s.cfg.Node.ID || m.Protocol >= peerversion.History
 }
 
 // retention returns how long each tenant's records are kept. Until the policies are known, that is the maximum.

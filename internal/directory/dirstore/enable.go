@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
@@ -50,5 +50,5 @@ func (s *Service) EnableByDefault(ctx context.Context, id presence.TenantID) err
 }
 
 func (s *Service) canEnable() error {
-	return s.cfg.Table.Require(cluster.DirectoryProtocol, "would let deactivated people in")
+	return s.cfg.Table.Require(peerversion.Directory, "would let deactivated people in")
 }

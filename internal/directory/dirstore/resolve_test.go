@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory"
-	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -227,7 +227,7 @@ func TestAnEarlierReleaseGetsADerivedRowAtOnce(t *testing.T) {
 			return !push
 		})
 		replicatedtest.Join(nodesOf(ms)...)
-		ms[0].node.UseRoster(replicatedtest.Roster{"n1": replicated.Protocol - 1})
+		ms[0].node.UseRoster(replicatedtest.Roster{"n1": peerversion.ReplicatedTable - 1})
 		ms[0].receive(ms[1].node.Disk.List(nil))
 		if time.Sleep(time.Second); !ms[1].Of(home).Deactivated(user(0)) {
 			t.Error("the other member has not got the combination")

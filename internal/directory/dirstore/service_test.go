@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rollcall/cluster"
 	"rollcall/internal/base/condition"
 	"rollcall/internal/base/condition/conditiontest"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
@@ -318,7 +318,7 @@ func TestTheSwitch(t *testing.T) {
 				t.Errorf("member %d stores %d rows of people, and answers %v", i, m.onDisk("8:u"), err)
 			}
 		}
-		ms[1].node.UseRoster(replicatedtest.Roster{"old": cluster.DirectoryProtocol - 1})
+		ms[1].node.UseRoster(replicatedtest.Roster{"old": peerversion.Directory - 1})
 		if err := ms[1].SetEnabled(t.Context(), home, true); !errors.Is(err, messages.ErrOldMember) {
 			t.Errorf("beside an earlier release: %v", err)
 		}

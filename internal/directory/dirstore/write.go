@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
@@ -75,7 +76,7 @@ func (s *Service) update(ctx context.Context, id presence.TenantID, derive func(
 	err = s.write(ctx, id, func(w *writer) (*directory.Plan, error) {
 		c, err := derive(w.tx, w.before.Visible())
 		if err == nil && c.Profile.Adds() {
-			err = s.cfg.Table.Require(replicated.Protocol, "would neither show nor erase what people set in their profiles")
+			err = s.cfg.Table.Require(peerversion.ReplicatedTable, "would neither show nor erase what people set in their profiles")
 		}
 		if err != nil {
 			return nil, err

@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rollcall/cluster"
 	"rollcall/internal/base/condition"
 	"rollcall/internal/base/condition/conditiontest"
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -92,7 +92,7 @@ func TestUseIsRecordedOnceAnHour(t *testing.T) {
 func TestNoKeyIsCreatedBesideAnOlderMember(t *testing.T) {
 	x := replicatedtest.Lone(t)
 	k := load(t, x)
-	x.UseRoster(replicatedtest.Roster{"n2": cluster.DirectoryProtocol - 1})
+	x.UseRoster(replicatedtest.Roster{"n2": peerversion.Directory - 1})
 	if _, _, err := k.Create(t.Context(), Spec{Tenant: home, Name: "wall"}); !errors.Is(err, messages.ErrOldMember) {
 		t.Errorf("got %v, want ErrOldMember", err)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -50,11 +50,11 @@ type Spec struct {
 // replicated.Section.Write does.
 func (k *Keys) Create(ctx context.Context, s Spec) (key *messages.APIKey, secret string, err error) {
 	s.Name = strings.TrimSpace(s.Name)
-	if err := cmp.Or(s.check(k.now()), k.table.Require(cluster.DirectoryProtocol, "has no API keys")); err != nil {
+	if err := cmp.Or(s.check(k.now()), k.table.Require(peerversion.Directory, "has no API keys")); err != nil {
 		return nil, "", err
 	}
 	if s.Tenant == (presence.TenantID{}) {
-		if err := k.table.Require(replicated.Protocol, "has no keys for all tenants"); err != nil {
+		if err := k.table.Require(peerversion.ReplicatedTable, "has no keys for all tenants"); err != nil {
 			return nil, "", err
 		}
 	}

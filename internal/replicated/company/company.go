@@ -9,6 +9,7 @@ import (
 	"errors"
 	"slices"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -40,7 +41,7 @@ type Companies struct{ rows *replicated.Section }
 
 // Load adds the stored rows to the table.
 func Load(table *replicated.Table) (*Companies, error) {
-	rows, err := table.Add(replicated.Kind{Prefix: prefix, Protocol: replicated.Protocol, Decode: decode})
+	rows, err := table.Add(replicated.Kind{Prefix: prefix, Protocol: peerversion.ReplicatedTable, Decode: decode})
 	return &Companies{rows}, err
 }
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -151,7 +151,7 @@ func (s *Store) AddLinkWithMail(ctx context.Context, u presence.UserID, pasted, 
 	if err != nil {
 		return none, messages.ErrBadRequest.With(err.Error()) // the page shows this text to the person
 	}
-	if err := s.table.Require(cluster.DirectoryProtocol, "has no calendar links"); err != nil {
+	if err := s.table.Require(peerversion.Directory, "has no calendar links"); err != nil {
 		return none, err
 	}
 	var added *row

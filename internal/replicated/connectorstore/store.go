@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"rollcall/cluster"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -112,7 +112,7 @@ type Store struct {
 func Load(table *replicated.Table, now func() time.Time) (*Store, error) {
 	var failed error
 	add := func(k replicated.Kind) *replicated.Section {
-		k.Protocol, k.Unit = cluster.DirectoryProtocol, time.Millisecond
+		k.Protocol, k.Unit = peerversion.Directory, time.Millisecond
 		k.Decode = func(r *messages.Row) (any, error) { return decodeRow(r) }
 		k.Expires = func(item *replicated.Item) time.Time { return rowOf(item).expires() }
 		section, err := table.Add(k)

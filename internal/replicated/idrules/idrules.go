@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/internal/userids"
 	"rollcall/messages"
@@ -16,8 +17,7 @@ import (
 
 const (
 	// Prefix begins a row's key, whose rest is the hash of the issuer. The value is a userids.Scheme as JSON.
-	Prefix   = 'i'
-	protocol = 10
+	Prefix = 'i'
 )
 
 // Rules is this node's copy of the rows. Its methods are safe for concurrent use.
@@ -25,7 +25,7 @@ type Rules struct{ rows *replicated.Section }
 
 // Load adds the stored rows to the table.
 func Load(table *replicated.Table) (*Rules, error) {
-	rows, err := table.Add(replicated.Kind{Prefix: Prefix, Protocol: protocol, Decode: decode})
+	rows, err := table.Add(replicated.Kind{Prefix: Prefix, Protocol: peerversion.ClusterIdentity, Decode: decode})
 	return &Rules{rows}, err
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/apikey"
 	"rollcall/internal/replicated/connectorstore"
@@ -50,7 +51,7 @@ func (t *Translator) Register() {
 func (t *Translator) Ask(ctx context.Context, m topology.Member, request proto.Message) (any, error) {
 	switch r := request.(type) {
 	case *messages.ListSections:
-		if err := t.fetchSmall(ctx, m.ID); err != nil || m.Protocol < cluster.DirectoryProtocol {
+		if err := t.fetchSmall(ctx, m.ID); err != nil || m.Protocol < peerversion.Directory {
 			return &messages.Sections{}, err
 		}
 	case *messages.PushRows:

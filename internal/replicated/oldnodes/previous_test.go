@@ -18,6 +18,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/replicated"
@@ -147,7 +148,7 @@ func samples(t testing.TB) (rows []*messages.Row) {
 
 // The code of release 0.3.0 has computed these checksums, with another time of the first key's last use.
 func TestChecksumsAreThoseOfEarlierReleases(t *testing.T) {
-	withPair(t, cluster.DirectoryProtocol, func(t *testing.T, a, b *member) {
+	withPair(t, peerversion.Directory, func(t *testing.T, a, b *member) {
 		b.merge(samples(t)...)
 		for request, want := range map[proto.Message]proto.Message{
 			&messages.PolicyDigest{Sum: 0x4e6c9fffb1e032ca}: &messages.Policies{ // it has no policies, because the sums are equal
@@ -166,7 +167,7 @@ func TestChecksumsAreThoseOfEarlierReleases(t *testing.T) {
 }
 
 func TestAllKindsAndPagesAreFetched(t *testing.T) {
-	withPair(t, cluster.DirectoryProtocol, func(t *testing.T, a, b *member) {
+	withPair(t, peerversion.Directory, func(t *testing.T, a, b *member) {
 		a.merge(samples(t)...)
 		rows := make([]*messages.Row, 4000) // two pages
 		for i := range rows {
@@ -180,7 +181,7 @@ func TestAllKindsAndPagesAreFetched(t *testing.T) {
 }
 
 func TestWritesArePushedToReleasesThatKeepThem(t *testing.T) {
-	for protocol, kept := range map[uint32]string{cluster.DirectoryProtocol: "PRkslcpd", cluster.SurveyProtocol: "PR", 1: "P"} {
+	for protocol, kept := range map[uint32]string{peerversion.Directory: "PRkslcpd", peerversion.Surveys: "PR", 1: "P"} {
 		withPair(t, protocol, func(t *testing.T, a, b *member) {
 			replicatedtest.Meet(a.Node, b.Node)
 			for _, r := range samples(t) {
@@ -194,7 +195,7 @@ func TestWritesArePushedToReleasesThatKeepThem(t *testing.T) {
 }
 
 func TestErasureReachesEarlierReleasesAsDeletions(t *testing.T) {
-	withPair(t, cluster.DirectoryProtocol, func(t *testing.T, a, b *member) {
+	withPair(t, peerversion.Directory, func(t *testing.T, a, b *member) {
 		a.merge(samples(t)...)
 		replicatedtest.Meet(a.Node, b.Node)
 		found, err := a.BeginErasure(t.Context(), alice, order.VersionAt(time.UnixMicro(1e15)))
@@ -223,7 +224,7 @@ func FuzzRequests(f *testing.F) {
 		seed, _ := proto.Marshal(request)
 		f.Add(uint8(kind), seed)
 	}
-	m := newMember(f, "a", cluster.DirectoryProtocol)
+	m := newMember(f, "a", peerversion.Directory)
 	f.Fuzz(func(t *testing.T, kind uint8, data []byte) {
 		request, serve := proto.Clone(kinds[int(kind)%len(kinds)]), m.serveSmall
 		if strings.Contains(string(proto.MessageName(request)), "Directory") {

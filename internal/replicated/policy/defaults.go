@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rollcall/internal/base/pause"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -128,7 +129,7 @@ func (p *Policies) StoreDefaults(ctx context.Context) {
 	if len(p.own.Names) == 0 {
 		return
 	}
-	for p.table.Older(replicated.Protocol) != "" || !replicated.InForce(p.defaultRows.Write(ctx, p.putDefaults)) {
+	for p.table.Older(peerversion.ReplicatedTable) != "" || !replicated.InForce(p.defaultRows.Write(ctx, p.putDefaults)) {
 		if pause.For(ctx, storeDefaultsEvery) != nil {
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -63,7 +64,7 @@ func Load(table *replicated.Table, store Store, changed func(presence.TenantID))
 	p = &Policies{table: table}
 	loaded := false
 	p.settings, err = table.Add(replicated.Kind{
-		Prefix: SettingPrefix, Protocol: replicated.Protocol, Decode: decode,
+		Prefix: SettingPrefix, Protocol: peerversion.ReplicatedTable, Decode: decode,
 		Resolve: func(b *replicated.Batch) { p.combine(b, b.Changed()) },
 		Changed: func(_ *replicated.Section, items []*replicated.Item) { p.adopt(slices.Values(items)) },
 	})
@@ -71,7 +72,7 @@ func Load(table *replicated.Table, store Store, changed func(presence.TenantID))
 		return nil, err
 	}
 	p.defaultRows, err = table.Add(replicated.Kind{
-		Prefix: DefaultPrefix, Protocol: replicated.Protocol, Decode: decode,
+		Prefix: DefaultPrefix, Protocol: peerversion.ReplicatedTable, Decode: decode,
 		Changed: func(*replicated.Section, []*replicated.Item) {
 			if loaded {
 				p.reindex()

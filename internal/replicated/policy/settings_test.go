@@ -8,6 +8,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated/replicatedtest"
 	"rollcall/internal/testkit"
 	"rollcall/persistence/storetest"
@@ -122,7 +123,7 @@ func TestOptInHoldsAtEveryMomentOfAHeal(t *testing.T) {
 		for range 2 {
 			write(t, other, tenant, func(p *presence.Policy) { p.Grace = time.Minute }, "grace")
 		}
-		testkit.Must(t, one.Fill(t.Context(), topology.Member{ID: "n2", Protocol: OneWriteProtocol})) // before the other side has combined anything
+		testkit.Must(t, one.Fill(t.Context(), topology.Member{ID: "n2", Protocol: peerversion.OnePolicyWrite})) // before the other side has combined anything
 		replicatedtest.Meet(one, two)
 		synctest.Wait()
 		if got := other.Get(tenant); !reflect.DeepEqual(got, strict.Get(tenant)) || got.Grace != time.Minute || got.History != 0 {

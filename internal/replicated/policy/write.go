@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"context"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/base/policysetting"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
 )
-
-// OneWriteProtocol is the first protocol whose members derive a policy from the rows of its settings alone.
-const OneWriteProtocol = 10
 
 type namesKey struct{}
 
@@ -67,7 +65,7 @@ func (e Edit) Write(ctx context.Context, x presence.Policy) error {
 		e.put(tx, &x)
 		return nil
 	})
-	if err != nil || p.settings.Durable() && p.table.Older(OneWriteProtocol) == "" {
+	if err != nil || p.settings.Durable() && p.table.Older(peerversion.OnePolicyWrite) == "" {
 		return err
 	}
 	// This changes nothing. It waits until the nodes that need the derived row have stored it too.

@@ -14,6 +14,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/inbound"
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -58,7 +59,7 @@ func Lone(t testing.TB, options ...Option) *Node {
 // Open returns a node that knows no members yet.
 func (n *Net) Open(id string, options ...Option) *Node {
 	log := slog.New(slog.DiscardHandler)
-	x := &Node{net: n, Disk: &Disk{}, Self: topology.Member{ID: id, Roles: topology.Presence | topology.Gateway, Protocol: replicated.Protocol}}
+	x := &Node{net: n, Disk: &Disk{}, Self: topology.Member{ID: id, Roles: topology.Presence | topology.Gateway, Protocol: peerversion.ReplicatedTable}}
 	x.members.Store(&topology.Table{})
 	x.Config = replicated.Config{
 		Self: id, Node: link{x}, Disk: x.Disk, Stamp: x.stamp, Now: x.Now, Log: log, NoticePause: func() {}, StoreFailed: func() {},

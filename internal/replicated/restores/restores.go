@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"rollcall/internal/base/order"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
 const (
-	prefix   = 'r' // a random id of the restore completes the key
-	protocol = 10
+	prefix = 'r' // a random id of the restore completes the key
 	// unstarted is the version of a row until a node starts on its data. The cluster that is being replaced may
 	// run until then, so the time of the command would be too early.
 	unstarted = 1
@@ -46,7 +46,7 @@ func Load(table *replicated.Table, now func() time.Time) (*Restores, error) {
 			}
 		}
 	}
-	rows, err := table.Add(replicated.Kind{Prefix: prefix, Protocol: protocol, Changed: note})
+	rows, err := table.Add(replicated.Kind{Prefix: prefix, Protocol: peerversion.ClusterIdentity, Changed: note})
 	if err != nil {
 		return nil, err
 	}

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"rollcall/cluster"
 	"rollcall/internal/base/parse"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/signouts"
 	"rollcall/messages"
@@ -46,7 +46,7 @@ type Revocations struct {
 func Load(table *replicated.Table, disk *persistence.Store, now func() time.Time) (v *Revocations, err error) {
 	v = &Revocations{table: table, now: now, changed: make(chan struct{}, 1)}
 	v.rows, err = table.Add(replicated.Kind{
-		Prefix: Prefix, Protocol: cluster.SurveyProtocol, Decode: decode, Resolve: resolve, Storage: storage(disk),
+		Prefix: Prefix, Protocol: peerversion.Surveys, Decode: decode, Resolve: resolve, Storage: storage(disk),
 		Expires: func(item *replicated.Item) time.Time { return Of(item).SpentAt() },
 		Changed: func(_ *replicated.Section, items []*replicated.Item) {
 			if v.endSessions != nil {

@@ -14,9 +14,6 @@ import (
 // AllCallers is the application of the revocation that suspends a tenant.
 const AllCallers = "*"
 
-// SuspensionProtocol is the first version of the protocol between nodes that obeys a suspension.
-const SuspensionProtocol = 11
-
 // Suspension returns the revocation by which a tenant is suspended, or nil.
 func (v *Revocations) Suspension(t presence.TenantID) *messages.Revocation {
 	if v.rows.Len() == 0 {

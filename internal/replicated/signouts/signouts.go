@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/replicated"
 	"rollcall/internal/replicated/cookiekeys"
 	"rollcall/messages"
@@ -35,7 +36,7 @@ type SignOuts struct {
 // Load adds the stored rows to the table, which must have the cookies' keys.
 func Load(table *replicated.Table, now func() time.Time) (s *SignOuts, err error) {
 	s = &SignOuts{table: table, now: now}
-	s.rows, err = table.Add(replicated.Kind{Prefix: Prefix, Protocol: replicated.Protocol, Decode: check, Expires: expires, Resolve: resolve})
+	s.rows, err = table.Add(replicated.Kind{Prefix: Prefix, Protocol: peerversion.ReplicatedTable, Decode: check, Expires: expires, Resolve: resolve})
 	return s, err
 }
 

@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"rollcall/internal/base/atomicfile"
 	"rollcall/persistence/internal/kv"
 )
 
@@ -28,7 +29,7 @@ const (
 	IdentityFile = "identity"
 	BadgerDir    = "badger"
 	BallastFile  = "ballast"
-	HalfWritten  = ".new"
+	HalfWritten  = atomicfile.DraftSuffix
 )
 
 // HistoryDir is the name of package history's folder.
@@ -265,21 +266,8 @@ func WriteIdentity(dir string, id Identity) error {
 	if err != nil {
 		return fmt.Errorf("persistence: encode the identity: %w", err)
 	}
-	name := filepath.Join(dir, IdentityFile)
-	if err := writeSynced(name+HalfWritten, text); err != nil {
+	if err := atomicfile.Rewrite(filepath.Join(dir, IdentityFile), text); err != nil {
 		return fmt.Errorf("persistence: write the identity: %w", err)
 	}
-	if err := os.Rename(name+HalfWritten, name); err != nil {
-		return fmt.Errorf("persistence: write the identity: %w", err)
-	}
-	return SyncDir(dir)
-}
-
-func writeSynced(name string, content []byte) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	return errors.Join(err, f.Sync(), f.Close())
+	return nil
 }

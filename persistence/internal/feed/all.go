@@ -11,6 +11,7 @@ import (
 
 // The feed of all tenants is not stored. Positions are unique in a store, so a read merges the tenants' logs by position.
 // It opens only the logs that have changed after its start, and of those only the ones whose turn may have come.
+// changefeed/DESIGN.md has the steps and an example.
 
 // allTenants stands for the merged logs wherever a tenant selects a log.
 var allTenants presence.TenantID
@@ -110,10 +111,10 @@ func (w *walk) merge(txn *badger.Txn, logs *heads) error {
 			w.at, w.begun, w.steps = one.at, true, one.steps
 		}
 		switch {
-		case one.stopped:
+		case one.stopped: // the page is full
 			w.complete = w.at == w.until
 			return nil
-		case one.beyond.next != 0 && one.beyond.after <= one.at:
+		case one.beyond.next != 0 && one.beyond.after <= one.at: // the log goes on after another one's turn
 			h.gap = gap{one.at, one.beyond.next}
 			heap.Push(logs, h)
 		case one.beyond.next != 0, one.at < h.last:

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"rollcall/internal/base/atomicfile"
 	"rollcall/saved"
 )
 
@@ -32,27 +33,28 @@ type file struct {
 // replace writes files that the service may read but not change. It renames them into place only when all are on the
 // disk, so that a full disk does not leave a new secret with an old client.
 func (o owner) replace(files []file) error {
-	var written []string
+	var drafts []atomicfile.Draft
 	for _, f := range files {
 		if err := makeDir(filepath.Dir(f.path)); err != nil {
 			return err
 		}
-		temp, err := os.CreateTemp(filepath.Dir(f.path), ".setup-")
-		if err != nil {
-			return err
-		}
-		defer func() { _ = os.Remove(temp.Name()) }() // fails after the rename
-		_, err = temp.WriteString(f.contents)
 		if o != (owner{}) {
-			f.mode, err = f.mode|0o040, errors.Join(err, temp.Chown(-1, o.gid))
+			f.mode |= 0o040
 		}
-		if err := errors.Join(err, temp.Chmod(f.mode), temp.Sync(), temp.Close()); err != nil {
+		draft, err := atomicfile.Prepare(f.path, []byte(f.contents), f.mode)
+		if err == nil {
+			defer draft.Discard()
+			if o != (owner{}) {
+				err = draft.SetGroup(o.gid)
+			}
+		}
+		if err != nil {
 			return fmt.Errorf("writing %s: %w", f.path, err)
 		}
-		written = append(written, temp.Name())
+		drafts = append(drafts, draft)
 	}
-	for i, f := range files {
-		if err := os.Rename(written[i], f.path); err != nil {
+	for _, draft := range drafts {
+		if err := draft.Commit(); err != nil {
 			return err
 		}
 	}

@@ -12,11 +12,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
-	"runtime"
 	"strings"
 
 	"filippo.io/age"
+
+	"rollcall/internal/base/atomicfile"
 )
 
 const (
@@ -97,19 +97,12 @@ func (o *Output) End(ctx context.Context, err error) error {
 		err = o.readBack(ctx)
 	}
 	if err == nil {
-		err = os.Rename(o.name+partial, o.final)
+		err = atomicfile.Rename(o.name+partial, o.final)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(o.name+partial))
 	}
-	if runtime.GOOS == "windows" {
-		return nil // Windows cannot sync a directory
-	}
-	dir, err := os.Open(filepath.Dir(o.name))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return nil
 }
 
 func (o *Output) readBack(ctx context.Context) error {

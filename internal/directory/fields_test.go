@@ -1,0 +1,27 @@
+package directory_test
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"rollcall/internal/directory"
+	"rollcall/internal/testkit"
+)
+
+// A field that is added to Person fails this test until it is on the card or is listed here.
+func TestEveryFieldOfAPersonIsShownOrPrivate(t *testing.T) {
+	private := []string{
+		"User.Tenant", "Addresses", "UserName", "Inactive", "Expires", "ActiveUnknown",
+		"Source", "SourceID", "ExternalID", "Extra", "Folded", "Former",
+	}
+	full, variants := testkit.VaryFields(directory.Person{}, "Person.Own")
+	for path, variant := range variants {
+		field := strings.TrimPrefix(path, "Person.")
+		shown := !reflect.DeepEqual(directory.PersonJSON(variant), directory.PersonJSON(full))
+		if want := !slices.Contains(private, field); shown != want {
+			t.Errorf("%s reaches colleagues: %t, want %t", field, shown, want)
+		}
+	}
+}
