@@ -63,9 +63,9 @@ generate: generators ## regenerate messages/*.pb.go from messages/*.proto
 generators: bin/protoc-gen-go bin/protoc-gen-go-vtproto tools/node_modules/.package-lock.json
 
 .PHONY: picture
-picture: build test/e2e/node_modules/.package-lock.json ## take the README's picture of the page anew: docs/page.png
+picture: build test/e2e/node_modules/.package-lock.json ## take the manual's pictures of the page, the board and the admin page anew
 	@[ -n "$${CHROMIUM:-}" ] || tools/need chromium
-	@cd test/e2e && PICTURE="$(CURDIR)/docs/page.png" npm run --silent picture -- looks.spec.ts -g 'picture of the README'
+	@cd test/e2e && PICTURES="$(CURDIR)/docs" npm run --silent picture -- -g 'picture of the manual'
 
 .PHONY: load-pictures
 load-pictures: build test/e2e/node_modules/.package-lock.json ## take the pictures of docs/loadtest.md anew, from a run of the scenario chaos; two minutes

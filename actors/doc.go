@@ -4,11 +4,13 @@
 //   - user: the actor that owns one user's presence, watchers and stored watch lists
 //   - endpoint: the actor that serves one client, and the gateway that hosts it
 //   - group: the watches of the directory's groups, counted once per gateway
+//   - room: who is in a room and who is typing, passed between the gateways
 //   - tenant: the actor that owns a tenant's policy
 //   - write: the stamps that order writes, and the messages of a publish
+//   - numbering: the version under which each watcher gets a state
 //   - interest: the checksums that detect lost registrations
 //   - subscription: subscriptions whose receivers are notified by webhook calls
-//   - handoff: the move of active users to a new owner
+//   - handoff: the handover of active users to a new owner
 //   - admission: the delay of logins and background work under overload
 //   - env: the services and timing constants that all of them share
 //

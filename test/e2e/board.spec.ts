@@ -1,9 +1,9 @@
 // A wall display, which has a read-only key and nobody to look after it.
-import { accessible, shoot } from './looks';
+import { accessible, picture, shoot } from './looks';
 import { samples } from './samples';
 import { connected, expect, test } from './windows';
 
-test('a board shows changes, turns its pages, opens while the node is away, and ends with its key', { tag: '@integration' }, async ({ node, open }) => {
+test('a board shows changes, turns its pages, opens while the node is away, and ends with its key; a picture of the manual', { tag: '@integration' }, async ({ node, open }) => {
   const bob = await open('bob');
   await connected(bob);
   const key = await node.command('keys', 'create', 'wall', '--scope', 'read');
@@ -18,6 +18,7 @@ test('a board shows changes, turns its pages, opens while the node is away, and 
   await expect(wall.statusOf('Bob Baker')).toHaveText('Busy');
   await expect(page.locator('.row img').first()).toBeVisible();
   await shoot(page, 'board');
+  await picture(page, 'board');
   await accessible(page);
 
   await page.setViewportSize({ width: 640, height: 480 });

@@ -1,15 +1,15 @@
 // What people see, in light, dark and narrow, and what a screen reader gets of it. Screenshots stay in test-results under
-// fixed names; PICTURE=<file> also writes the README's picture.
-import { copyFile, stat } from 'node:fs/promises';
+// fixed names; PICTURES=<folder> also writes the picture of the manual.
+import { stat } from 'node:fs/promises';
 import { Application } from './application';
-import { accessible, shoot } from './looks';
+import { accessible, picture, shoot } from './looks';
 import { samples } from './samples';
 import { connected, expect, test } from './windows';
 
 const MOST_BYTES = 200 * 1024; // of the README's picture
 const LAPTOP = { width: 1366, height: 824 };
 
-test('light, dark, dense, on a phone and lost, each without an accessibility violation; the picture of the README', { tag: '@integration' }, async ({ node, open }) => {
+test('light, dark, dense, on a phone and lost, each without an accessibility violation; a picture of the manual', { tag: '@integration' }, async ({ node, open }) => {
   test.slow();
   const alice = await open('alice#everybody', { viewport: LAPTOP });
   const { page } = alice;
@@ -27,7 +27,7 @@ test('light, dark, dense, on a phone and lost, each without an accessibility vio
   await page.mouse.move(0, 0);
   await shoot(page, 'page-light');
   expect((await stat('test-results/page-light.png')).size).toBeLessThan(MOST_BYTES);
-  if (process.env.PICTURE) await copyFile('test-results/page-light.png', process.env.PICTURE);
+  await picture(page, 'page');
   await accessible(page);
 
   await page.setViewportSize({ width: 360, height: 780 });

@@ -9,6 +9,11 @@ export async function accessible(page: Page): Promise<void> {
   expect(found).toEqual([]);
 }
 
+/** Photographs the page as a picture of the manual, if PICTURES names its folder. */
+export async function picture(page: Page, name: string): Promise<void> {
+  if (process.env.PICTURES) await page.screenshot({ path: `${process.env.PICTURES}/${name}.png`, animations: 'disabled' });
+}
+
 export async function shoot(page: Page, name: string): Promise<void> {
   await page.screenshot({ path: `test-results/${name}.png`, animations: 'disabled' });
 }

@@ -2,7 +2,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { expect, test, type Page } from '@playwright/test';
 import { startIssuer } from './issuer';
-import { accessible } from './looks';
+import { accessible, picture } from './looks';
 import { Node } from './node';
 import { Window } from './windows';
 
@@ -182,7 +182,7 @@ async function openPerson(text: string): Promise<void> {
   await page.getByRole('list', { name: 'People' }).getByRole('link').filter({ hasText: text }).click();
 }
 
-test('a person joins, marries, falls ill and leaves', async () => {
+test('a person joins, marries, falls ill and leaves; a picture of the manual', async () => {
   await start(true);
   const field = (name: string) => page.getByRole('dialog').getByLabel(name, { exact: true });
   const day = (ahead: number) => new Date(Date.now() + ahead * 86_400_000).toISOString().slice(0, 10);
@@ -199,6 +199,8 @@ test('a person joins, marries, falls ill and leaves', async () => {
   await button('Search').click();
   await shows('4 listed');
   await inspect('people');
+  await page.setViewportSize({ width: 1280, height: 560 });
+  await picture(page, 'admin');
 
   await openPerson('Mia');
   await button('Edit…').click();

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rollcall/internal/testkit"
+	"rollcall/internal/testkit/transcript"
 	"rollcall/internal/userids"
 )
 
@@ -47,6 +48,13 @@ func TestRecipes(t *testing.T) {
 			want(t, m.setup(), "needs no change", "as before")
 		})
 	}
+}
+
+func TestManualShowsWhatSetupPrints(t *testing.T) {
+	m := newMachine(t)
+	output := m.setup(m.flags(mock{id: ada, access: claims{"aud": "account", "sub": "u1"}}.start(t), "--provider=keycloak")...)
+	onAServer := strings.NewReplacer("http://"+m.listen, "https://presence.example.com", m.dir, "/etc/rollcall")
+	transcript.Read(t, "docs/install.md")[0].Check(t, onAServer.Replace(output))
 }
 
 func TestOktasReadyMadeServerUsesTheIDToken(t *testing.T) {
