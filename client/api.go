@@ -24,9 +24,9 @@ import (
 
 // API makes HTTP requests without keeping a connection. It is safe for concurrent use and needs no Close.
 //
-// A request is sent to the next address if a node is unreachable, silent or shutting down. It is retried if the user
-// has moved to another node, the token has expired, or reads are rate-limited. Other refusals are returned as an
-// [*Error], whose RetryAfter is the time to wait.
+// A request is sent to the next address if a node is unreachable, silent or shutting down, and so are those after a
+// write to a node that is cut off from its cluster. A request is retried if the user has moved to another node, the token has
+// expired, or reads are rate-limited. Other refusals are returned as an [*Error], whose RetryAfter is the time to wait.
 //
 // A write carries the time at which it was sent, so that a copy delayed in a proxy cannot replace a later write. The
 // first write, and the first after ten minutes without one, asks the node for the time.
@@ -47,6 +47,7 @@ type apiState struct {
 	token     string
 	renewAt   time.Time
 	askTimeAt time.Time // do not ask for the cluster's time before this
+	stayUntil time.Time // do not leave an isolated node before this
 }
 
 // NewAPI returns an API. It uses the fields Server, Servers, Token, HTTP and Log of cfg. Errors wrap [ErrConfig].
@@ -285,6 +286,18 @@ func (a *API) leave(from *gateway) {
 	}
 }
 
+// leaveIsolated is like leave for a node that is cut off from its cluster. This client may be cut off with it, so it does not
+// try the others for every request.
+func (a *API) leaveIsolated(from *gateway) {
+	const every = 30 * time.Second
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if now := time.Now(); !now.Before(a.stayUntil) {
+		a.stayUntil = now.Add(every)
+		a.leave(from)
+	}
+}
+
 func needsToken(err error) bool {
 	return errors.Is(err, errTokenExpired) || errors.Is(err, errTokenInvalid)
 }
@@ -374,12 +387,17 @@ func (a *API) roundTrip(ctx context.Context, to *gateway, token string, r reques
 		return nil, unreached(to.server, err)
 	}
 	a.observeTime(resp.Header)
+	if resp.Header.Get(isolatedHeader) != "" {
+		a.leaveIsolated(to)
+	}
 	return resp, nil
 }
 
 const (
 	sentAtHeader = "Rollcall-Sent-At"
 	timeHeader   = "Rollcall-Time"
+
+	isolatedHeader = "Rollcall-Isolated" // the node sees fewer members than it expects
 
 	// maxSampleAge is how old the last reading of the cluster's time may be before a write asks for a new one.
 	maxSampleAge = 10 * time.Minute

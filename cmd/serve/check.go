@@ -215,6 +215,9 @@ func wasMember(dataDir string) bool { return len(gossip.Met(node.MetFile(dataDir
 func (s *Flags) Warnings() []string {
 	warnings := slices.Concat(s.settings.Typos(s.input.Environ), s.blankWarnings(), s.modeWarnings(), s.clusterWarnings(), s.acmeWarnings(),
 		s.notifyWarnings(), s.issuerWarnings(), s.userIDWarnings(), s.pageWarnings(), s.agentWarnings(), s.tenantWarnings())
+	if s.LDAPURL != "" && s.LDAPTenant == "" && len(s.Tenant) > 1 {
+		warnings = append(warnings, "the node has several tenants, so the sync from LDAP will fail: name its tenant with --ldap-tenant")
+	}
 	if s.AdminListen != "" && !loopback(s.AdminListen) && s.AdminTokenFile == "" {
 		warnings = append(warnings, "whoever reaches --admin-listen can take a backup and drain the node: give --admin-token-file")
 	}

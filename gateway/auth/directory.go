@@ -59,7 +59,7 @@ func (v *Verifier) deactivated(id *Identity) error {
 	if s == nil || id.Application {
 		return nil
 	}
-	off := s.Refuses(id.User, id.UserName)
+	off := s.Refuses(id.User, id.UserName) || s.DateHasCome(id.User, id.UserName, v.now())
 	if u, ok := parse.LowerCaseAddress(id.Tenant, id.UserName); ok && !off { // two sources may list one address
 		p, _ := s.Person(u)
 		off = p.Inactive && p.Source.Listed()

@@ -169,6 +169,7 @@ func (a *directoryRoutes) runImport(ctx context.Context, r *importRequest, data 
 			planned.Warnings = append(planned.Warnings, "The import will stop, because "+why+".")
 		}
 		report.Reactivated = s.Reactivated(&planned.Change)
+		planned.Warnings = append(planned.Warnings, a.stillLockedOut(s, &planned.Change)...)
 		return planned.Change, nil
 	})
 	if errors.As(err, new(refusal)) {

@@ -18,7 +18,8 @@ const operatorLeave = "operator-"
 
 // LeaveReport is the response to GET, PUT and DELETE /admin/v1/leave.
 type LeaveReport struct {
-	Leave []front.Leave `json:"leave"` // what operators have entered for the user, and has not ended
+	Leave    []front.Leave `json:"leave"`              // what operators have entered for the user, and has not ended
+	Warnings []string      `json:"warnings,omitempty"` // says so if the user may be misspelled
 }
 
 // leaveRequest is the body of PUT /admin/v1/leave, with the fields of the source leave.
@@ -47,7 +48,7 @@ func (a *API) leaveOf(q *query, u presence.UserID) (*LeaveReport, error) {
 	if err != nil {
 		return nil, a.front.Actor(err)
 	}
-	return &LeaveReport{slices.DeleteFunc(front.LeaveOf(record, a.now()), func(l front.Leave) bool { return !strings.HasPrefix(l.Key, operatorLeave) })}, nil
+	return &LeaveReport{Leave: slices.DeleteFunc(front.LeaveOf(record, a.now()), func(l front.Leave) bool { return !strings.HasPrefix(l.Key, operatorLeave) })}, nil
 }
 
 // enterLeave serves PUT /admin/v1/leave. Leave with the same first day is replaced.
@@ -77,6 +78,12 @@ func (a *API) writeLeave(q *query, what string, s *front.Source) (*LeaveReport, 
 	if err != nil || first == 0 {
 		return nil, messages.ErrBadRequest.With("firstDay: want a day such as 2030-07-01")
 	}
+	people, warnings := a.front.Directory.Of(u.Tenant), []string(nil)
+	if people.Gone(u) && !s.Clear {
+		return nil, messages.ErrBadRequest.With("user: this person has left, or has another name by now")
+	} else if !people.Active(u) {
+		warnings = q.unseenWarnings() // before the publish makes the user known
+	}
 	s.Source, s.Key, s.User = "leave", operatorLeave+first.String(), u.MRI
 	operator := &auth.Identity{Tenant: u.Tenant, Application: true, App: "operator", Scopes: auth.PresenceReadWriteAll}
 	_, publish, err := a.front.Publication(operator, s, front.Origin{})
@@ -86,5 +93,9 @@ func (a *API) writeLeave(q *query, what string, s *front.Source) (*LeaveReport, 
 	if q.audit(what, "user", u.String(), "outcome", outcomeOf(err)); err != nil {
 		return nil, a.front.Actor(err)
 	}
-	return a.leaveOf(q, u)
+	report, err := a.leaveOf(q, u)
+	if err == nil {
+		report.Warnings = warnings
+	}
+	return report, err
 }

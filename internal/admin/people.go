@@ -2,10 +2,14 @@ package admin
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/addresses"
 	"rollcall/internal/directory/dirstore"
+	"rollcall/presence"
 )
 
 // PeopleReport is the response to GET /admin/v1/directory/list.
@@ -44,8 +48,7 @@ func (a *directoryRoutes) listPeople(q *query) (*PeopleReport, error) {
 // reportWithAccess is like personReport, and also says whether the person is locked out.
 func (a *directoryRoutes) reportWithAccess(s *directory.Snapshot, p *directory.Person) *PersonReport {
 	report := personReport(p, s.GroupsOf(p.User))
-	r := clusterdata.Of(a.front.Actors).Revocations.OfToken(p.User, "", a.front.Now())
-	report.Revoked = r != nil && r.IssuedBefore == 0
+	report.Revoked = a.lockedOut(s, p.User)
 	if p.Phone == "" && p.Own.Phone != "" {
 		report.Own = append(report.Own, "phone")
 	}
@@ -53,4 +56,26 @@ func (a *directoryRoutes) reportWithAccess(s *directory.Snapshot, p *directory.P
 		report.Own = append(report.Own, "timeZone")
 	}
 	return report
+}
+
+// lockedOut reports whether all tokens of a person are revoked, under their present id or a former one.
+func (a *directoryRoutes) lockedOut(s *directory.Snapshot, u presence.UserID) bool {
+	return slices.ContainsFunc(append(addresses.Aliases(s, u, ""), u), func(id presence.UserID) bool {
+		r := clusterdata.Of(a.front.Actors).Revocations.OfToken(id, "", a.front.Now())
+		return r != nil && r.IssuedBefore == 0
+	})
+}
+
+// stillLockedOut returns a warning if a change makes people active who are locked out.
+func (a *directoryRoutes) stillLockedOut(s *directory.Snapshot, c *directory.Change) (warnings []string) {
+	var people directory.Mentions
+	for i := range c.People {
+		if p := &c.People[i]; !p.Inactive && s.WasInactive(p) && a.lockedOut(s, cmp.Or(c.Renames[p.User], p.User)) {
+			people.Add(p)
+		}
+	}
+	if people.Count > 0 {
+		warnings = append(warnings, fmt.Sprintf("Listed again, but locked out until you let them in: %s.", people))
+	}
+	return warnings
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"strings"
 	"time"
+
+	"rollcall/presence"
 )
 
 // HasExpired reports whether the leaving date of p has come.
@@ -11,6 +13,16 @@ func (p *Person) HasExpired(now time.Time) bool { return p.Expires != 0 && p.Exp
 
 func expiresBefore(a, b *entry) bool {
 	return cmp.Or(cmp.Compare(a.expires, b.expires), strings.Compare(a.mri(), b.mri())) < 0
+}
+
+// DateHasCome reports whether the user of a token is still active although their leaving date has come. name is the text from
+// which u derives, or "".
+func (s *Snapshot) DateHasCome(u presence.UserID, name string, now time.Time) bool {
+	if first, ok := s.expiring.Min(); !ok || first.expires > now.Unix() {
+		return false
+	}
+	e := s.match(u, name)
+	return e.active() && e.expires != 0 && e.expires <= now.Unix()
 }
 
 // Expire returns the change that deactivates the active people whose leaving date has come.

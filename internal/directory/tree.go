@@ -6,6 +6,7 @@ import "github.com/tidwall/btree"
 // instantiate it again in each package that mentions a Snapshot, which takes seconds each time.
 type tree[T any] interface {
 	Len() int
+	Min() (T, bool)
 	Get(key T) (T, bool)
 	Set(item T) (T, bool)
 	Delete(key T) (T, bool)

@@ -105,8 +105,8 @@ func (n *Node) followLeavers(ctx context.Context) {
 	}
 }
 
-// wakeLast activates the last of the users if this node owns it, and removes the calendar links of a retired or vacant
-// id. It returns the users who remain, which includes the last if it has not been activated.
+// wakeLast activates the last of the users if this node owns it, and moves or removes what the replicated table has
+// of a retired or vacant id. It returns the users who remain, which includes the last if it has not been activated.
 func (n *Node) wakeLast(ctx context.Context, users []presence.UserID) []presence.UserID {
 	u, rest := users[len(users)-1], users[:len(users)-1]
 	if owner, ok := n.actors.Table().Owner(u.Shard()); !ok || owner.ID != n.self.ID {
@@ -116,6 +116,7 @@ func (n *Node) wakeLast(ctx context.Context, users []presence.UserID) []presence
 		_ = pause.For(ctx, recheckEvery) // the caller ends with ctx
 		return users
 	}
+	n.moveRevocations(ctx, u)
 	var err error
 	if _, retired := n.successor(u); (retired || n.directory.Of(u.Tenant).Vacant(u)) && len(clusterdata.Of(n.actors).Connectors.Links(u)) > 0 {
 		err = clusterdata.Of(n.actors).Connectors.RemoveLinks(ctx, u)
@@ -124,4 +125,17 @@ func (n *Node) wakeLast(ctx context.Context, users []presence.UserID) []presence
 		n.log.Warn("the calendar links of a former id are no longer read, but stay stored until the next start", "user", u.String(), "error", err)
 	}
 	return rest
+}
+
+// moveRevocations makes a lock-out follow the person who has had the id u. Until then it applies through their former ids.
+func (n *Node) moveRevocations(ctx context.Context, u presence.UserID) {
+	people := n.directory.Of(u.Tenant)
+	to, retired := people.Successor(u)
+	if !retired {
+		return
+	}
+	sameName := func(r *messages.Revocation) bool { named, ok := people.Named(r.Name); return ok && named == to }
+	if err := clusterdata.Of(n.actors).Revocations.Move(ctx, u, to, sameName); err != nil && ctx.Err() == nil {
+		n.log.Warn("the revocation of a renamed person stays with the former id until the members change", "user", u.String(), "error", err)
+	}
 }

@@ -11,16 +11,24 @@ import (
 // expireEvery is the time between two looks at the leaving dates.
 const expireEvery = 2 * time.Second
 
-// expirePeople deactivates the people whose leaving date has come. Every node does, so that one that is cut off shuts them
-// out too.
+// expirePeople deactivates the people whose leaving date has come. Every node refuses their tokens and closes their
+// connections. Only the majority stores the deactivation, because a node that is cut off may not know that a date was withdrawn.
 func (n *Node) expirePeople(ctx context.Context) {
 	defer n.panics.All("the leaving dates")
 	for wait := expireEvery; pause.For(ctx, wait) == nil; {
-		if n.joined() != nil || n.directory.Ready() != nil {
+		tenants := n.directory.Expired(n.now())
+		if len(tenants) == 0 {
+			continue
+		}
+		select {
+		case n.deactivations <- struct{}{}:
+		default: // a signal is already pending
+		}
+		if n.joined() != nil || n.directory.Ready() != nil || !n.roster.HasMajority(n.actors.Table()) {
 			continue
 		}
 		failed := false
-		for _, t := range n.directory.Expired(n.now()) {
+		for _, t := range tenants {
 			summary, err := n.directory.Update(ctx, t, func(s *directory.Snapshot) (directory.Change, error) { return s.Expire(n.now()), nil })
 			if failed = failed || err != nil; err != nil && ctx.Err() == nil {
 				n.log.Warn("people whose leaving date has come could not be deactivated", "tenant", t.String(), "error", err)

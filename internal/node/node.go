@@ -273,7 +273,7 @@ func (n *Node) start(ctx context.Context, c *Config) (err error) {
 		Webhooks: n.webhooks, Usage: ledger, Directory: n.directory, SignIns: n.signIns,
 		Actors: n.actors, Verifier: c.Verifier, Base: c.Base, Now: c.Now, Wheel: n.wheel,
 		Log: c.Log, Registerer: n.registry, Limits: c.Limits, Origins: c.Origins, Proxies: c.Server.Proxies, LogRequests: c.LogRequests,
-		Unreachable: n.unreachableGateways, PingAfter: c.PingAfter, StoreNames: c.StoreNames, PlaceClients: c.PlaceClients,
+		Unreachable: n.unreachableGateways, Isolated: n.isolated, PingAfter: c.PingAfter, StoreNames: c.StoreNames, PlaceClients: c.PlaceClients,
 	})
 	n.feed = changefeed.New(n.store, followersPerTenant)
 	n.feed.Join(changefeed.Peers{

@@ -30,7 +30,7 @@ func TestRoomScenariosEndWithRightViewsAtRollcall(t *testing.T) {
 		}
 	}
 	table := results{ours: {r.figures}}.roomTable([]system{rollcall})
-	if r.figures["typing.p50"] <= 0 || !strings.Contains(table, "| departures that the clients saw | 0 |  | 0 |") || strings.Contains(table, "idle") {
+	if r.figures["typing.p50"] <= 0 || !strings.Contains(table, "| departures that the clients saw | 0 |  |") || strings.Contains(table, "idle") {
 		t.Errorf("want a latency, and the rows that were measured:\n%s", table)
 	}
 }

@@ -66,12 +66,6 @@ var roomRows = []row{
 	{"idle.login", "CPU for a member's login and entry", "%.2f ms", false},
 }
 
-// roomGoals has Rollcall's goals, by figure. One without a unit is a ratio to Centrifugo.
-var roomGoals = map[string]string{
-	"typing.cpu": "1.2", "typing.p99": "150 ms", "fill.cpu": "0.5", "fill.right": "1000 ms",
-	"reconnect.cpu": "1", "reconnect.departures": "0", "count.cpu": "0.5", "idle.memory": "0.5",
-}
-
 func (r results) median(system, figure string) (float64, bool) {
 	var all []float64
 	for _, run := range r[system] {
@@ -105,10 +99,9 @@ func (r results) clusterTable(systems []system) string {
 	return r.markdown(systems, clusterRows, r.ratioCells)
 }
 
-// roomTable renders a table that compares Rollcall with Centrifugo and with the goals.
+// roomTable renders a table that compares Rollcall with Centrifugo.
 func (r results) roomTable(systems []system) string {
-	cells := func(row row, systems []system) []string { return append(r.cells(row, systems), roomGoals[row.figure]) }
-	return r.markdown(systems, roomRows, cells, "times Centrifugo", "goal, at most")
+	return r.markdown(systems, roomRows, r.cells, "times Centrifugo")
 }
 
 // markdown renders the rows that were measured. The extra columns follow those of the systems.

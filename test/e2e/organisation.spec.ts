@@ -214,6 +214,9 @@ test('a person joins, marries, falls ill and leaves; a picture of the manual', a
   expect((await node.command('directory', 'export')).match(/Mia (Old|New)/g)).toEqual(['Mia New']);
 
   await button('Enter an absence…').click();
+  await field('First day').fill(day(1));
+  await page.getByRole('dialog').getByRole('button', { name: 'Save' }).click();
+  await expect(page.getByRole('dialog')).toContainText('The last day is before the first.');
   await field('First day').fill(day(-1));
   await field('Last day').fill(day(2));
   await confirm('Save');

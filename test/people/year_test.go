@@ -1,14 +1,18 @@
 package people_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/coder/websocket"
+
 	"rollcall/internal/directory"
 	product "rollcall/internal/node"
+	"rollcall/internal/testkit"
 )
 
 func TestLeavingDateTakesEffectWithoutAnotherImport(t *testing.T) {
@@ -18,6 +22,7 @@ func TestLeavingDateTakesEffectWithoutAnotherImport(t *testing.T) {
 	one.apply(home, directory.Change{People: []directory.Person{ada, leaver}})
 	for _, n := range []*node{one, two} {
 		n.eventually("/v1/me", token(2), "^401")
+		testkit.Eventually(t, "he is deactivated", func() bool { return n.Front.Directory.Of(home).Deactivated(user(2)) })
 		n.lists("/v1/people", token(1), "Ada")
 	}
 	one.has(one.get(one.admin+"/admin/v1/directory/list?tenant="+home.String(), ""), `"total":2.*"active":true.*"active":false`)
@@ -59,4 +64,50 @@ func TestLeaveInDaysMeansTheSameWhoeverEntersIt(t *testing.T) {
 	answer, _ := n.send("DELETE", operator+"&firstDay="+day(0).Format(time.DateOnly), "", "")
 	n.has(answer, `^200 .*"leave":\[\]`)
 	n.has(n.get(read, token(1)), `"activity":"Available"`)
+}
+
+func TestANodeThatIsCutOffObeysALeavingDateAndStoresNothing(t *testing.T) {
+	testkit.Slow(t)
+	one, two := startPair(t)
+	one.eventually(one.admin+"/admin/v1/health", "", `"well"`)
+	device := one.appear(token(2))
+	testkit.Must(t, two.Close())
+	testkit.Eventually(t, "the node is alone", func() bool { return len(one.Front.Actors.Table().Members) == 1 })
+	leaver := bert
+	leaver.Expires = time.Now().Add(time.Second).Unix()
+	one.apply(home, directory.Change{People: []directory.Person{ada, leaver}})
+	one.eventually("/v1/me", token(2), "^401")
+	ctx, cancel := context.WithTimeout(t.Context(), testkit.MaxWait)
+	defer cancel()
+	var err error
+	for err == nil {
+		_, _, err = device.ws.Read(ctx)
+	}
+	if websocket.CloseStatus(err) != 4401 {
+		t.Errorf("his connection ended with %v", err)
+	}
+	one.SetExpect(2)
+	one.eventually(one.admin+"/readyz", "", "^503")
+	_, header := one.send("POST", "/v1/publish", token(1), available, "Rollcall-Sent-At", fmt.Sprint(time.Now().UnixMicro()))
+	one.has(header.Get("Rollcall-Isolated"), "true")
+	if p, _ := one.Front.Directory.Of(home).Person(user(2)); p.Inactive {
+		t.Error("he is deactivated, although the other side may have withdrawn the date")
+	}
+}
+
+func TestALockOutFollowsARenameAndSparesTheNextHolderOfTheAddress(t *testing.T) {
+	t.Parallel()
+	const before, after = "ada.old@example.com", "ada.new@example.com"
+	n := start(t, nil)
+	tenant := "tenant=" + mailTenant.String()
+	n.list("Ada", before, true)
+	n.put(n.admin+"/admin/v1/revocations?user="+before+"&"+tenant, "")
+	renamed := n.list("Ada", after, true)
+	n.has(n.get(n.admin+"/admin/v1/directory/list?"+tenant, ""), `"revoked":true`)
+	answer, _ := n.send("PUT", n.admin+"/admin/v1/leave?user="+before+"&"+tenant, "", `{"firstDay":"2020-01-01","end":"P1D"}`)
+	n.has(answer, "^400.*another name")
+	n.eventually(n.admin+"/admin/v1/revocations?"+tenant, "", `"total":1,.*`+renamed.MRI+`|`+renamed.MRI+`.*"total":1\b`)
+	n.list("Alan", before, true)
+	n.has(n.get("/v1/me", mailToken(after)), "^401")
+	n.has(n.get("/v1/me", mailToken(before)), "^200")
 }

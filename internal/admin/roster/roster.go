@@ -80,6 +80,20 @@ func (r *Roster) LacksStore(t *topology.Table) bool {
 	})
 }
 
+// HasMajority reports whether the table has more than half of the members that store data and have not been replaced. At most
+// one side of a partition does. A node without such members has the majority.
+func (r *Roster) HasMajority(t *topology.Table) bool {
+	present, away := 0, 0
+	for _, e := range r.Members() {
+		if _, takesPart := t.Member(e.ID); e.Stores && takesPart {
+			present++
+		} else if e.Stores && !e.Replaced {
+			away++
+		}
+	}
+	return away == 0 || present > away
+}
+
 // Older returns the name of a member whose protocol is known to be earlier than the given one, or "". It leaves out pure
 // gateways that have left, because an upgrade may replace them by new ones.
 func (r *Roster) Older(protocol uint32) string {

@@ -23,11 +23,12 @@ func Text(s string) string {
 	}, s)
 }
 
-var oneLine = strings.NewReplacer("\t", " ", "\n", " ", "\r", " ", "\u2028", " ", "\u2029", " ", "\ufeff", "", "\u200b", "", "\u2060", "", "\u00ad", "")
+var oneLine = strings.NewReplacer("\t", " ", "\n", " ", "\r", " ", "\u2028", " ", "\u2029", " ", "\ufeff", "", "\u200b", "", "\u2060", "", "\u00ad", "",
+	"\u3164", "", "\uffa0", "")
 
 // Line is like Text for a field that is compared or searched, such as a name or an address. It also turns tabs and line breaks
-// into spaces, and removes byte order marks, zero-width spaces and soft hyphens. Joiners and direction marks stay inside the
-// text, because emoji and some scripts need them.
+// into spaces, and removes byte order marks, zero-width spaces, soft hyphens and Hangul fillers. Joiners and direction marks
+// stay inside the text, because emoji and some scripts need them.
 func Line(s string) string {
 	for s = oneLine.Replace(Text(s)); ; {
 		trimmed := strings.Trim(strings.TrimSpace(s), "\u200e\u200f\u061c")

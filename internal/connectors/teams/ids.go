@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"rollcall/presence"
 )
 
 const (
@@ -49,7 +51,7 @@ func (m *mirror) findIDs(ctx context.Context, people []*person) error {
 // findID returns a person's object id, or why they have none. The principal name counts before the mail address.
 func (m *mirror) findID(ctx context.Context, p *person) (id string, problem, err error) {
 	if m.FindBy == byID {
-		if id = strings.ToLower(strings.TrimPrefix(p.user, "8:orgid:")); !objectID.MatchString(id) {
+		if id = strings.ToLower(strings.TrimPrefix(p.user, "8:orgid:")); !objectID.MatchString(id) || derivesFromName(p.user) {
 			return "", errNoObjectID, nil
 		}
 		return id, nil, nil
@@ -71,4 +73,10 @@ func (m *mirror) findID(ctx context.Context, p *person) (id string, problem, err
 		}
 	}
 	return "", errNotAtEntra, nil
+}
+
+// derivesFromName reports whether the node has computed a user's id from a name. Entra's ids are random.
+func derivesFromName(mri string) bool {
+	id, ok := presence.OrgID(mri)
+	return ok && presence.IsNameGUID(id)
 }

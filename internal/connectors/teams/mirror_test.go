@@ -18,6 +18,7 @@ import (
 	"rollcall/internal/connectors/calendars/calendartest"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -266,5 +267,31 @@ func TestFindByAddress(t *testing.T) {
 		people[3].Mail = "new@example.com"
 		w.list(people)
 		w.want(3, "Busy/InACall")
+	})
+}
+
+func TestAMomentInWhichGraphRefusesEverythingBlamesNobody(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m, _ := w.start(byID)
+		w.list(w.available(62))
+		w.change(func() { w.status = http.StatusNotFound })
+		wait(m.Interval)
+		if r := m.env.Status.Snapshot(); len(r.Problems) > 0 {
+			t.Errorf("%d people are blamed", len(r.Problems))
+		}
+		w.change(func() { w.status, w.pairs[guid(61)] = 0, "InACall/InACall" }) // Graph lists some activities as availabilities
+		wait(m.Interval)
+		w.want(61, "Busy/InACall")
+	})
+}
+
+func TestIDsThatDeriveFromNamesAreNotAskedFor(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		m, _ := w.start(byID)
+		ada, _ := presence.NamedUser(presence.TenantID{1}, "ada@example.com")
+		w.list([]client.Person{{User: ada.MRI}})
+		if r := m.env.Status.Snapshot(); len(w.polls) > 0 || len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Text, "find-by") {
+			t.Errorf("%d requests, and the status %+v", len(w.polls), r)
+		}
 	})
 }

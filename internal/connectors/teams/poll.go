@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,14 +36,29 @@ func (m *mirror) poll(ctx context.Context, people []*person) error {
 			batches = append(batches, []*person{p})
 		}
 	}
-	var halvings atomic.Int64
-	halvings.Store(int64(m.Interval/time.Second) * halvingsPerSecond)
+	var round pollRound
+	round.halvings.Store(int64(m.Interval/time.Second) * halvingsPerSecond)
 	batches = append(slices.Collect(slices.Chunk(together, maxBatch)), batches...)
-	return each(ctx, m.env, polls, batches, func(batch []*person) error { return m.pollBatch(ctx, batch, &halvings) })
+	err := each(ctx, m.env, polls, batches, func(batch []*person) error { return m.pollBatch(ctx, batch, &round) })
+	for p, refusal := range round.refused.Range {
+		if !round.answered.Load() { // Graph refuses everything, so no id is to blame
+			return refusal.(error)
+		}
+		p.(*person).retryAt = time.Now().Add(askAgain)
+		m.env.Status.Report(p.(*person).user, "", fmt.Errorf("the request for this person is refused: %w", refusal.(error)))
+	}
+	return err
+}
+
+// pollRound is what the concurrent requests of one poll share.
+type pollRound struct {
+	halvings atomic.Int64 // how many are left
+	answered atomic.Bool
+	refused  sync.Map // the error for each *person whose own request was refused
 }
 
 // pollBatch halves a batch that Graph refuses, so that a bad id affects only its owner.
-func (m *mirror) pollBatch(ctx context.Context, batch []*person, halvings *atomic.Int64) error {
+func (m *mirror) pollBatch(ctx context.Context, batch []*person, round *pollRound) error {
 	ids := make([]string, len(batch))
 	for i, p := range batch {
 		ids[i] = p.id
@@ -53,16 +69,16 @@ func (m *mirror) pollBatch(ctx context.Context, batch []*person, halvings *atomi
 	err := m.graph.call(ctx, "Presence.Read.All", "/communications/getPresencesByUserId", map[string]any{"ids": ids}, &answer)
 	switch refused := answered(err, http.StatusBadRequest, http.StatusNotFound); {
 	case refused && len(batch) == 1:
-		batch[0].retryAt = time.Now().Add(askAgain)
-		m.env.Status.Report(batch[0].user, "", fmt.Errorf("the request for this person is refused: %w", err))
+		round.refused.Store(batch[0], err)
 		return nil
-	case refused && halvings.Add(-1) >= 0:
-		return cmp.Or(m.pollBatch(ctx, batch[:len(batch)/2], halvings), m.pollBatch(ctx, batch[len(batch)/2:], halvings))
+	case refused && round.halvings.Add(-1) >= 0:
+		return cmp.Or(m.pollBatch(ctx, batch[:len(batch)/2], round), m.pollBatch(ctx, batch[len(batch)/2:], round))
 	case err != nil:
 		return err
 	case answer.Value == nil:
 		return remote.ErrMalformed
 	}
+	round.answered.Store(true)
 	now, found := time.Now(), make(map[string]status, len(batch))
 	for _, v := range answer.Value {
 		found[strings.ToLower(v.ID)] = statusOf(v.Availability, v.Activity)

@@ -13,8 +13,19 @@ type status struct {
 // unknownActivity is an activity that no release defines.
 const unknownActivity presence.Activity = 255
 
+// activitiesAsAvailability has the activities that Graph's documentation lists among the availabilities too.
+var activitiesAsAvailability = map[presence.Activity]presence.Availability{
+	presence.ActInACall: presence.Busy, presence.ActInAConferenceCall: presence.Busy, presence.ActInAMeeting: presence.Busy,
+	presence.ActPresenting: presence.DoNotDisturb, presence.ActFocusing: presence.DoNotDisturb,
+}
+
 // statusOf converts a pair of Graph. An activity that is unknown or does not fit gives the plain availability.
 func statusOf(availability, activity string) status {
+	if act, err := presence.ParseActivity(availability); err == nil {
+		if a, ok := activitiesAsAvailability[act]; ok {
+			return status{a, act}
+		}
+	}
 	a, err := presence.ParseAvailability(availability)
 	if err != nil || a == presence.Offline || a == presence.PresenceUnknown {
 		return status{}

@@ -257,6 +257,29 @@ func (v *Revocations) Write(ctx context.Context, r *messages.Revocation, replace
 	})
 }
 
+// Move gives the revocations of a person's former id to their present one, so that they outlast the reuse of the former name.
+// It leaves those for which stays returns true.
+func (v *Revocations) Move(ctx context.Context, from, to presence.UserID, stays func(*messages.Revocation) bool) error {
+	own := Of(v.rows.Get(keyOf(&messages.Revocation{Tenant: from.Tenant[:], Mri: from.MRI})))
+	for _, old := range append([]*messages.Revocation{own}, (*v.byAddress.Load())[from]...) {
+		if old == nil || old.Lifted || stays(old) {
+			continue
+		}
+		moved := &messages.Revocation{Tenant: old.Tenant, Mri: to.MRI, From: old.From, IssuedBefore: old.IssuedBefore, Reason: old.Reason}
+		if current := Of(v.rows.Get(keyOf(moved))); current != nil && !current.Lifted {
+			moved = strengthen(moved, current)
+		}
+		if err := v.Write(ctx, moved, false); err != nil {
+			return err
+		}
+		lift := &messages.Revocation{Tenant: old.Tenant, Mri: old.Mri, Name: old.Name, From: v.now().UnixMilli(), Lifted: true}
+		if err := v.Lift(ctx, []*messages.Revocation{lift}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (v *Revocations) stamp(tx *replicated.Tx, r *messages.Revocation) error {
 	r.Application = strings.ToLower(r.Application)
 	if err := r.Check(); err != nil {

@@ -72,6 +72,7 @@ func sources() []string {
 		`"source":"keyedCalendar","key":"work","entries":[` + fmt.Sprintf(entry, "meeting", start, end) + `]`,
 		`"source":"location","key":"manual","locationType":"office","placeId":"hq","endsWithDay":true`,
 		`"source":"leave","key":"trip","start":"` + start + `","end":"` + end + `","note":"Ask Bob"`,
+		`"source":"leave","key":"ill","firstDay":"2020-01-01","lastDay":"` + time.Now().AddDate(0, 0, 3).Format(time.DateOnly) + `"`,
 		`"source":"call","key":"c","parties":3,"presenting":true`,
 		`"source":"call","key":"c","clear":true`,
 		`"source":"preferred","availability":"DoNotDisturb","withoutDevice":true`,
@@ -265,11 +266,13 @@ func operatorRoutes(c *client) {
 		c.call(200, "operator", "POST /admin/v1/directory/preview?onlyGroup=Canteen", file)
 	}
 	c.call(200, "operator", "PUT /admin/v1/leave?user=zoe@example.com",
-		`{"firstDay":"2020-01-01","lastDay":"`+time.Now().AddDate(0, 0, 3).Format(time.DateOnly)+`","note":"Ask Bob"}`)
+		`{"firstDay":"2020-01-01","lastDay":"`+time.Now().AddDate(0, 0, 3).Format(time.DateOnly)+`","start":"2020-01-01T00:00:00Z","end":"P4D","note":"Ask Bob"}`)
+	next := c.call(200, "operator", "GET /admin/v1/directory/list?limit=1", "")["next"].(string)
 	for _, request := range []string{
+		"GET /admin/v1/directory/list?cursor=" + next,
 		"GET /admin/v1/directory", "GET /admin/v1/directory/export?separator=semicolon", "GET /admin/v1/directory/groups", "GET /admin/v1/tenants",
 		"GET /admin/v1/directory/search?text=zoe&limit=5", "GET /admin/v1/directory/search?users=zoe@example.com",
-		"DELETE /admin/v1/directory/photo?user=zoe@example.com", "GET /admin/v1/directory/list?text=zoe&limit=1&cursor=",
+		"DELETE /admin/v1/directory/photo?user=zoe@example.com", "GET /admin/v1/directory/list?text=zoe&limit=1",
 		"GET /admin/v1/leave?user=zoe@example.com", "DELETE /admin/v1/leave?user=zoe@example.com&firstDay=2020-01-01",
 		"GET /admin/v1/directory/people?user=zoe@example.com", "DELETE /admin/v1/directory/people?user=zoe@example.com",
 	} {

@@ -12,7 +12,7 @@ export function useAction() {
     if (busy) return;
     setBusy(true);
     setProblem('');
-    act()
+    new Promise((resolve) => resolve(act())) // act may throw
       .catch((error: Error) => setProblem(error.message))
       .finally(() => setBusy(false));
   };

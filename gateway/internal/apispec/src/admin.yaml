@@ -405,7 +405,14 @@ paths:
       responses: &enteredLeave
         "200":
           description: What operators have entered, and has not ended.
-          content: {application/json: {schema: {type: object, required: [leave], properties: {leave: {type: array, items: {$ref: "#/components/schemas/Leave"}}}}}}
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [leave]
+                properties:
+                  leave: {type: array, items: {$ref: "#/components/schemas/Leave"}}
+                  warnings: {type: array, items: *string, description: Says so if the user may be misspelled.}
         default: *error
     put:
       operationId: enterLeave

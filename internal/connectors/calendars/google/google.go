@@ -1,7 +1,8 @@
 // Package google is the connector for Google Calendar. It reads free-busy information with a service account, or each
 // person's events if the account may act for them.
 //
-// Titles serve only to classify events. It asks for no description, and for no attendee's name or address.
+// Titles serve only to classify events. Attendees' addresses serve only to find the person's own answer. It asks
+// for no description.
 package google
 
 import (

@@ -55,7 +55,7 @@ func (y *year) claim(e *employee) string {
 func (y *year) draw(which func(*employee) bool) *employee {
 	some := slices.DeleteFunc(slices.Clone(y.people), func(e *employee) bool { return !which(e) })
 	if len(some) == 0 {
-		y.Skip("nobody fits") //nolint:forbidigo // rapid then draws another step
+		y.Skip("nobody fits") // rapid then draws another step
 	}
 	return some[rapid.IntRange(0, len(some)-1).Draw(y.T, "person")]
 }

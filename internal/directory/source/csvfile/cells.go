@@ -26,6 +26,10 @@ var placeholders = []string{
 	"-", "NULL", `\N`, "N/A", "n/a", "#N/A", "#NV", "Microsoft.ActiveDirectory.Management.ADPropertyValueCollection", "System.Object[]",
 }
 
+// isFailedLookup reports whether a cell says that a spreadsheet's lookup has found nothing. That is common, so it is no error. It
+// does not say that the value has ended either, so what is stored stays.
+func isFailedLookup(cell string) bool { cell = trim(cell); return cell == "#N/A" || cell == "#NV" }
+
 // spreadsheetError matches what a spreadsheet shows in place of a formula's result.
 var spreadsheetError = regexp.MustCompile(`^(#(REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!|ERROR!|BEZUG!|WERT!|ZAHL!|ÜBERLAUF!|##+)|(Err|Fehler):\d{3})$`)
 

@@ -68,6 +68,7 @@ func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 	}
 	m.Warnings = append(m.Warnings, m.groupWarnings()...)
 	m.Change.Fields, m.Change.Renames = f.columns.stated(), f.renames(s)
+	f.useStoredZones(s, m.Change.Renames)
 	for i := range f.rows {
 		if err := m.addRow(&f.rows[i]); err != nil {
 			return nil, err
@@ -142,26 +143,25 @@ func (m *Import) addRow(one *row) error {
 		m.present[one.person.User] = true
 		return nil
 	}
-	if former.User.Valid() {
-		if old.Source.Listed() {
-			return m.file.columns.errorAt(one.number, m.file.columns.claim, fmt.Errorf("%.64q has this value already", old.Name()))
-		}
-		m.Change.Renames[p.User] = former.User
+	if former.User.Valid() && old.Source.Listed() {
+		return m.file.columns.errorAt(one.number, m.file.columns.claim, fmt.Errorf("%.64q has this value already", old.Name()))
 	}
+	renamed, isRename := m.Change.Renames[p.User]
 	if !one.stated {
-		p.Inactive, p.ActiveUnknown = m.before.WasInactive(&p) || former.Inactive, true
+		p.Inactive, p.ActiveUnknown = m.before.WasInactive(&p) || isRename && m.before.Deactivated(renamed), true
 	}
-	if old.Source == directory.Claims && m.file.IsExport() && m.isUnedited(one, p, &old) {
-		m.present[old.User] = true
-		m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
+	if old.Source == directory.Claims && m.file.IsExport() && !former.User.Valid() && m.isUnedited(one, p, &old) {
+		if m.present[old.User] = true; !isRename { // otherwise another row is this person's
+			m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
+		}
 		return nil
 	}
 	if former, ok := m.before.BySourceID(directory.CSV, p.SourceID); ok && old.Source != directory.CSV {
 		// An earlier file listed the same person under a different user id. Treat that entry as the old one, because
 		// the directory will move it to this row's user id.
 		old, exists = former, true
-	} else if former, ok := m.Change.Renames[p.User]; ok {
-		old, exists = m.before.Person(former)
+	} else if isRename {
+		old, exists = m.before.Person(renamed)
 	}
 	m.replace(one, p, &old, exists)
 	return nil
@@ -210,7 +210,9 @@ func (one *row) lacks(name string) bool {
 
 func (one *row) keepUnreadable(p, old *directory.Person) {
 	for _, f := range one.unreadable {
-		if f.text != nil && *f.text(p) == "" {
+		if f.name == fieldExpires {
+			p.Expires = old.Expires
+		} else if f.text != nil && *f.text(p) == "" {
 			*f.text(p) = *f.text(old)
 		}
 	}
@@ -319,6 +321,9 @@ func (m *Import) addGroups() error {
 	for _, id := range m.order {
 		r := m.members[id]
 		if r.name != "" {
+			if g, _ := m.before.Group(id); g.Members > len(r.Add)+len(r.Remove) && strings.EqualFold(g.Name, r.name) {
+				r.name = g.Name // a few rows do not respell a whole team
+			}
 			m.Change.Groups = append(m.Change.Groups, directory.Group{ID: id, Name: r.name, Source: directory.CSV, Extra: m.selected.mark()})
 			m.Change.Members = append(m.Change.Members, r.Members)
 			continue

@@ -274,3 +274,9 @@ func TestReportSaysWhatColleaguesWillNotSee(t *testing.T) {
 		}
 	}
 }
+
+func TestOneRowDoesNotRespellATeam(t *testing.T) {
+	s := mustLoad(t, nil, "Name,Email,Team\nAda,ada@example.com,HR\nBob,bob@example.com,HR\n", byMail)
+	s = mustLoad(t, s, "Name,Email,Team\nCleo,cleo@example.com,hr\n", byMail)
+	expect(t, s, "Ada|ada@example.com|HR|[HR]", "Bob|bob@example.com|HR|[HR]", "Cleo|cleo@example.com|hr|[HR]")
+}

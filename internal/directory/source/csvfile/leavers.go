@@ -11,6 +11,32 @@ import (
 	"rollcall/presence"
 )
 
+// leavingDate is the cell of a row's leaving date, with what the row's other cells say about the person's state.
+type leavingDate struct {
+	text             string
+	inactive, stated bool
+}
+
+// useStoredZones reads each leaving date again in the time zone that the directory has for the person, if the row keeps that.
+func (f *File) useStoredZones(s *directory.Snapshot, renames map[presence.UserID]presence.UserID) {
+	for i := range f.rows {
+		one := &f.rows[i]
+		if one.date.text == "" || f.columns.has(fieldTimeZone) && !one.lacks(fieldTimeZone) {
+			continue
+		}
+		p, _, _ := f.identify(s, one) // Import reports the error
+		old, ok := s.BySourceID(directory.CSV, p.SourceID)
+		if !ok {
+			old, _ = s.Person(cmp.Or(renames[p.User], p.User))
+		}
+		if at, err := intake.LeavingDate(one.date.text, old.TimeZone, f.options.Now); err == nil {
+			one.person.Expires = at
+			expired := one.person.HasExpired(f.options.Now)
+			one.person.Inactive, one.stated = one.date.inactive || expired, one.date.stated || expired
+		}
+	}
+}
+
 // addLeaver keeps a row that deactivates. It leaves out the invalid values; faults are those that were found so far.
 func (r *reader) addLeaver(one row, faults []error) error {
 	p, leftOut, err := intake.Clean(one.person)
@@ -89,6 +115,7 @@ func (f *File) Deactivates() bool {
 // lists without deactivating them, and a row whose meaning depends on what was misread.
 func (f *File) Deactivations(s *directory.Snapshot) *intake.Deactivations {
 	anyCase := func(p *directory.Person) string { return cmp.Or(p.Folded, p.User.MRI) }
+	f.useStoredZones(s, nil)
 	staying := map[string]bool{}
 	var leaving []directory.Person
 	for _, one := range slices.Concat(f.rows, f.unnamed, f.listedUnwanted(s)) {

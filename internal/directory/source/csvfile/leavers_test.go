@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"rollcall/internal/directory"
 	"rollcall/internal/testkit"
@@ -69,5 +70,34 @@ func TestRefusedFileKeepsItsCertainDeactivations(t *testing.T) {
 		if strings.Join(out, " ") != c.want || strings.Contains(listed(s), "Pawe") {
 			t.Errorf("%q: want %q deactivated and nothing else changed, got\n%s", c.rows, c.want, listed(s))
 		}
+	}
+}
+
+func TestLeavingDateBeginsInTheStoredZone(t *testing.T) {
+	o := byMail
+	o.Now = time.Date(2027, 3, 31, 1, 0, 0, 0, time.UTC)
+	for _, c := range []struct {
+		zone, date, want string
+		out              bool
+	}{
+		{"America/Los_Angeles", "2027-03-31", "2027-03-31T07:00:00Z", false},
+		{"Pacific/Kiritimati", "2027-03-31 14:30", "2027-03-31T00:30:00Z", true},
+		{"Europe/Berlin", "3/31/2027 6:00:00 PM", "2027-03-31T16:00:00Z", false},
+		{"", "3/31/2027 12:00 AM", "2027-03-31T00:00:00Z", true},
+	} {
+		s := mustLoad(t, nil, "Email,Time zone\nada@example.com,"+c.zone+"\n", o)
+		s = mustLoad(t, s, "Email,Leaving date\nada@example.com,"+c.date+"\n", o)
+		p, _ := s.Person(named("ada@example.com"))
+		if got := time.Unix(p.Expires, 0).UTC().Format(time.RFC3339); got != c.want || p.Inactive != c.out {
+			t.Errorf("%s in %q: out from %s, and now %t; want %s and %t", c.date, c.zone, got, p.Inactive, c.want, c.out)
+		}
+	}
+}
+
+func TestFailedLookupChangesNothing(t *testing.T) {
+	const header = "Email,Name,Department,Phone,Leaving date\n"
+	s := mustLoad(t, nil, header+"ada@example.com,Ada,Sales,201,2090-01-01\n", byMail)
+	if got := summaryOf(t, s, header+"ada@example.com,#N/A,#NV,#N/A,#N/A\n"); got != (directory.Summary{Unchanged: 1}) {
+		t.Errorf("got %+v", got)
 	}
 }

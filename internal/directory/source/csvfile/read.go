@@ -48,6 +48,7 @@ type row struct {
 	coded      bool             // it says so by a digit, which has no fixed meaning if the column has other codes too
 	managed    bool             // the row is from an export, and says that SCIM or LDAP provided the person
 	unreadable []field          // those whose cell has an error value, and which keep what is stored
+	date       leavingDate
 	groupsCell string
 	groups     []string
 }
@@ -265,6 +266,8 @@ func (r *reader) readFields(one *row, cells []string) (faults []error) {
 			if err := checkNoError(value); err != nil && (f.text != nil || f.name == fieldGroups || f.name == fieldMobile) {
 				r.leaveOut(c.errorAt(one.number, i, err))
 				one.unreadable, value = append(one.unreadable, f), ""
+			} else if value == "" && i < len(cells) && isFailedLookup(cells[i]) {
+				one.unreadable = append(one.unreadable, f)
 			}
 			if err := r.readField(one, f, c.keys[i], value); err != nil && f.name == fieldMobile {
 				r.leaveOut(c.errorAt(one.number, i, err))
@@ -317,6 +320,8 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 		}
 		if inactive = p.HasExpired(r.options.Now); err != nil {
 			err = fmt.Errorf("%.32q %w", value, err)
+		} else if p.Expires != 0 && headerKey != headerShadow {
+			one.date = leavingDate{strings.Clone(value), p.Inactive, one.stated}
 		}
 	case fieldAddresses:
 		var primary string

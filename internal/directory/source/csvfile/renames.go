@@ -8,11 +8,25 @@ import (
 	"rollcall/presence"
 )
 
-// renames returns Change.Renames: the people whom the id column shows to have a new address or login name.
+// renames returns Change.Renames: the people whose address or login name was edited in an export, or whom an id shows to have
+// a new one.
+func (f *File) renames(s *directory.Snapshot) map[presence.UserID]presence.UserID {
+	found := f.renamesByID(s)
+	for i := 0; f.IsExport() && i < len(f.rows); i++ {
+		if p, former, _ := f.identify(s, &f.rows[i]); former.User.Valid() { // Import reports the error
+			if holder, _ := s.Person(p.User); !holder.Source.Listed() {
+				found[p.User] = former.User
+			}
+		}
+	}
+	return found
+}
+
+// renamesByID returns the people whom the id column shows to have a new address or login name.
 //
 // A rename hands over a person's data, and an id such as an employee number may be reused, or be that of another company's
-// file. So the first name must stay, and most of the file's known ids must still mean the same people.
-func (f *File) renames(s *directory.Snapshot) map[presence.UserID]presence.UserID {
+// file. So the first name must stay, and most of the file's other known ids must still mean the same people.
+func (f *File) renamesByID(s *directory.Snapshot) map[presence.UserID]presence.UserID {
 	found, listed := map[presence.UserID]presence.UserID{}, map[presence.UserID]bool{}
 	if !f.columns.has(fieldID) || f.columns.keyOf(fieldID) == headerRowNumber {
 		return found
@@ -21,7 +35,7 @@ func (f *File) renames(s *directory.Snapshot) map[presence.UserID]presence.UserI
 	for i := range f.rows {
 		rows[f.rows[i].person.ExternalID]++
 	}
-	known, agreeing := 0, 0
+	agreeing, differing := 0, 0
 	for i := range f.rows {
 		p, _, _ := f.identify(s, &f.rows[i]) // Import reports the error
 		own, _ := s.Person(p.User)
@@ -30,18 +44,22 @@ func (f *File) renames(s *directory.Snapshot) map[presence.UserID]presence.UserI
 			continue
 		}
 		holders := slices.DeleteFunc(s.Find(directory.FieldExternalID, p.ExternalID), func(p directory.Person) bool { return p.Source != directory.CSV })
-		if known += min(len(holders), 1); len(holders) != 1 {
+		if len(holders) != 1 {
+			differing += min(len(holders), 1)
 			continue
 		}
 		old := &holders[0]
+		sameFirstName := directory.FirstName(old) != "" && directory.FirstName(old) == directory.FirstName(&p)
 		if old.User == p.User || old.Name() == p.Name() {
 			agreeing++
+		} else if !sameFirstName {
+			differing++
 		}
-		if !moves && !own.Source.Listed() && !old.Inactive && directory.FirstName(old) != "" && directory.FirstName(old) == directory.FirstName(&p) {
+		if !moves && !own.Source.Listed() && sameFirstName {
 			found[p.User] = old.User
 		}
 	}
-	if 2*agreeing <= known {
+	if differing > 0 && differing >= agreeing {
 		clear(found)
 	}
 	maps.DeleteFunc(found, func(_, former presence.UserID) bool { return listed[former] })

@@ -70,3 +70,26 @@ func TestEmployeeIDNeitherNamesTheUserNorReplacesAGUID(t *testing.T) {
 		t.Errorf("a rename by GUID: %+v", got)
 	}
 }
+
+func TestALeaverStaysOutUnderANewAddress(t *testing.T) {
+	for name, later := range map[string]string{"among others": numbered + wong, "alone": "Employee ID,Name,Email\n" + wong} {
+		s := mustLoad(t, mustLoad(t, nil, numbered+chen, byMail), "Email,Active\nchen@example.com,no\n", byMail)
+		s = mustLoad(t, s, later, byMail)
+		if to, _ := s.Successor(named("chen@example.com")); to != named("wong@example.com") || !s.Refuses(to, "wong@example.com") {
+			t.Errorf("%s: she is not one person who is out:\n%s", name, listed(s))
+		}
+	}
+}
+
+func TestRenameToAnAddressThatHasSignedIn(t *testing.T) {
+	o := Options{Names: true, UserClaim: "email"}
+	s := with(t, mustLoad(t, nil, "Name,Email,Title\nMei Chen,chen@example.com,Cook\n", o),
+		directory.Person{User: named("wong@example.com"), DisplayName: "Mei Wong", Mail: "wong@example.com", Source: directory.Claims})
+	id, _ := named("chen@example.com").GUID()
+	for name, text := range map[string]string{
+		"in the page":  "Rollcall ID,Display name,Mail\n" + id + ",Mei Wong,wong@example.com\n",
+		"in an export": strings.NewReplacer("Chen", "Wong", "chen@", "wong@").Replace(exported(t, s)),
+	} {
+		t.Run(name, func(t *testing.T) { expect(t, mustLoad(t, s, text, o), "Mei Wong|wong@example.com|Cook") })
+	}
+}

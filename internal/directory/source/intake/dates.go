@@ -17,7 +17,7 @@ var (
 	dayLayouts   = []string{"2006-1-2", "2006/1/2", "20060102", "2.1.2006", "2 Jan 2006", "2 January 2006", "2-Jan-2006", "Jan 2, 2006", "January 2, 2006"}
 	dayFirst     = []string{"2/1/2006", "2-1-2006"}
 	monthFirst   = []string{"1/2/2006", "1-2-2006"}
-	timeOfDay    = regexp.MustCompile(`(?i)[ T,]+\d{1,2}:\d\d(:\d\d(\.\d+)?)?( ?[ap]m)?$`)
+	timeOfDay    = regexp.MustCompile(`(?i)[ T,]+(\d{1,2}):(\d\d)(?::(\d\d)(?:\.\d+)?)?(?: ?([ap])m)?$`)
 	neverExpires = []string{"", "0", "-1", "never", "nie", "9223372036854775807", "9.22337e+18", "9,22337e+18"}
 )
 
@@ -25,7 +25,8 @@ var (
 const firstYear, lastYear = 1971, 2999
 
 // LeavingDate returns the Unix time from which a person is out, or 0 for never. value is a day, which counts from its
-// start in the person's time zone, a time with an offset, or Active Directory's accountExpires. zone may be empty for UTC.
+// start, a day with a time, or Active Directory's accountExpires. Without an offset it is in the person's time zone, which may
+// be empty for UTC.
 func LeavingDate(value, zone string, now time.Time) (int64, error) {
 	if slices.Contains(neverExpires, strings.ToLower(value)) {
 		return 0, nil
@@ -52,11 +53,11 @@ func readDate(value string, in *time.Location, now time.Time) (time.Time, error)
 	if t, err := time.Parse(time.RFC3339, value); err == nil {
 		return t, nil
 	}
-	day := timeOfDay.ReplaceAllString(value, "")
+	day, seconds := cutTimeOfDay(value)
 	read := func(layouts []string) time.Time {
 		for _, layout := range layouts {
 			if t, err := time.ParseInLocation(layout, day, in); err == nil {
-				return t
+				return time.Date(t.Year(), t.Month(), t.Day(), 0, 0, seconds, 0, in)
 			}
 		}
 		return time.Time{}
@@ -77,6 +78,22 @@ func readDate(value string, in *time.Location, now time.Time) (time.Time, error)
 	return time.Time{}, fmt.Errorf("can mean %s or %s: write the one that is meant", readings[0].Format(time.DateOnly), readings[1].Format(time.DateOnly))
 }
 
+// cutTimeOfDay returns value without a time at its end, and that time in seconds on the clock.
+func cutTimeOfDay(value string) (day string, seconds int) {
+	m := timeOfDay.FindStringSubmatch(value)
+	if m == nil {
+		return value, 0
+	}
+	number := func(i int) int { n, _ := strconv.Atoi(m[i]); return n } // the seconds may be missing
+	hour := number(1)
+	if m[4] != "" {
+		if hour %= 12; strings.EqualFold(m[4], "p") {
+			hour += 12
+		}
+	}
+	return strings.TrimSuffix(value, m[0]), (hour*60+number(2))*60 + number(3)
+}
+
 // FormatLeavingDate is the inverse of LeavingDate.
 func FormatLeavingDate(expires int64, zone string) string {
 	if expires == 0 {
@@ -95,10 +112,13 @@ func fromTicks(ticks int64) time.Time {
 	return time.Unix(ticks/perSecond-secondsUntil1970, 0)
 }
 
-// AccountExpired reports whether a value of Active Directory's accountExpires is in the past. 0 means never.
-func AccountExpired(value string, now time.Time) bool {
+// AccountDate is like LeavingDate for Active Directory's accountExpires. An unreadable value means never.
+func AccountDate(value string) int64 {
 	ticks, err := strconv.ParseInt(value, 10, 64)
-	return err == nil && ticks > 0 && !fromTicks(ticks).After(now)
+	if t := fromTicks(ticks); err == nil && ticks > 0 && t.Year() <= lastYear {
+		return max(t.Unix(), 1)
+	}
+	return 0
 }
 
 // ShadowDate is like LeavingDate for shadowExpire, which counts days since 1970. -1 means never, and many programs write 0
@@ -113,10 +133,4 @@ func ShadowDate(value string) (int64, error) {
 		return 0, nil
 	}
 	return day * secondsOfDay, nil
-}
-
-// ShadowExpired reports whether the day in a value of shadowExpire has begun.
-func ShadowExpired(value string, now time.Time) bool {
-	at, _ := ShadowDate(value) // an unreadable value never expires
-	return at != 0 && at <= now.Unix()
 }

@@ -24,41 +24,70 @@ var personAttributes = []string{
 // statusAttributes end an account. A temporary lock after wrong passwords does not, and nor does an expired password.
 var statusAttributes = []struct {
 	name   string
-	filter string // finds at least the ended accounts; empty means all that have the attribute
-	ended  func(value string, now time.Time) bool
+	filter string                   // finds at least the ended accounts; empty means all that have the attribute
+	end    func(value string) int64 // returns the Unix time at which the account ends, disabled, or 0 for never
 }{
-	{"userAccountControl", "(userAccountControl:1.2.840.113556.1.4.803:=2)", hasDisabledBit},                   // Active Directory
-	{"accountExpires", "(&(accountExpires>=1)(!(accountExpires=9223372036854775807)))", intake.AccountExpired}, // Active Directory
-	{"msDS-UserAccountDisabled", "(msDS-UserAccountDisabled=TRUE)", isTrue},                                    // AD LDS
-	{"nsAccountLock", "(nsAccountLock=TRUE)", isTrue},                                                          // 389 Directory Server and FreeIPA
-	{"krbPrincipalExpiration", "", hasPassed},                                                                  // FreeIPA
-	{"pwdAccountLockedTime", "", isLockedForGood},                                                              // OpenLDAP
-	{"pwdEndTime", "", hasPassed},                                                                              // OpenLDAP
-	{"shadowExpire", "(&(shadowExpire=*)(!(shadowExpire=-1))(!(shadowExpire=99999)))", intake.ShadowExpired},   // RFC 2307
-	{"loginDisabled", "(loginDisabled=TRUE)", isTrue},                                                          // eDirectory
-	{"loginExpirationTime", "", hasPassed},                                                                     // eDirectory
+	{"userAccountControl", "(userAccountControl:1.2.840.113556.1.4.803:=2)", hasDisabledBit},                // Active Directory
+	{"accountExpires", "(&(accountExpires>=1)(!(accountExpires=9223372036854775807)))", intake.AccountDate}, // Active Directory
+	{"msDS-UserAccountDisabled", "(msDS-UserAccountDisabled=TRUE)", isTrue},                                 // AD LDS
+	{"nsAccountLock", "(nsAccountLock=TRUE)", isTrue},                                                       // 389 Directory Server and FreeIPA
+	{"krbPrincipalExpiration", "", generalizedTime},                                                         // FreeIPA
+	{"pwdAccountLockedTime", "", isLockedForGood},                                                           // OpenLDAP
+	{"pwdEndTime", "", generalizedTime},                                                                     // OpenLDAP
+	{"shadowExpire", "(&(shadowExpire=*)(!(shadowExpire=-1))(!(shadowExpire=99999)))", shadowDate},          // RFC 2307
+	{"loginDisabled", "(loginDisabled=TRUE)", isTrue},                                                       // eDirectory
+	{"loginExpirationTime", "", generalizedTime},                                                            // eDirectory
 }
 
-func hasDisabledBit(value string, _ time.Time) bool {
+// disabled is the end of an account that has ended without a date.
+const disabled = 1
+
+func disabledIf(condition bool) int64 {
+	if condition {
+		return disabled
+	}
+	return 0
+}
+
+func hasDisabledBit(value string) int64 {
 	const accountDisabled = 2
 	control, _ := strconv.Atoi(value)
-	return control&accountDisabled != 0
+	return disabledIf(control&accountDisabled != 0)
 }
 
-func isTrue(value string, _ time.Time) bool { return strings.EqualFold(value, "true") }
+func isTrue(value string) int64 { return disabledIf(strings.EqualFold(value, "true")) }
 
-func isLockedForGood(value string, _ time.Time) bool {
-	return value == "000001010000Z" || value == "00000101000000Z"
+func isLockedForGood(value string) int64 {
+	return disabledIf(value == "000001010000Z" || value == "00000101000000Z")
 }
 
-// hasPassed reads a generalized time. Kerberos writes the start of 1970 for never.
-func hasPassed(value string, now time.Time) bool {
+func shadowDate(value string) int64 {
+	at, _ := intake.ShadowDate(value) // an unreadable value never expires
+	return at
+}
+
+// generalizedTime reads LDAP's form of a time. Kerberos writes the start of 1970 for never, and others the year 9999.
+func generalizedTime(value string) int64 {
+	const never = 9999
 	for _, layout := range []string{"20060102150405Z0700", "200601021504Z0700", "2006010215Z0700"} {
-		if t, err := time.Parse(layout, value); err == nil {
-			return t.Unix() != 0 && !t.After(now)
+		if t, err := time.Parse(layout, value); err == nil && t.Unix() != 0 && t.Year() < never {
+			return max(t.Unix(), disabled)
 		}
 	}
-	return false
+	return 0
+}
+
+// readStatus sets the account's state, and the leaving date from which it is out without a further sync.
+func (a *account) readStatus(e *ldap.Entry, now time.Time) {
+	for _, status := range statusAttributes {
+		value := strings.TrimSpace(text(e, status.name))
+		a.hasStatus = a.hasStatus || value != ""
+		end := status.end(value)
+		a.Inactive = a.Inactive || end != 0 && end <= now.Unix()
+		if end > disabled && (a.Expires == 0 || end < a.Expires) {
+			a.Expires = end
+		}
+	}
 }
 
 // endedMark is the Extra of an entry that a status attribute has deactivated, as opposed to one that was missing.
@@ -81,11 +110,7 @@ type account struct {
 // addPerson keeps only the ended accounts once there are too many people, because the sync will fail.
 func (l *listing) addPerson(e *ldap.Entry) {
 	a := &account{dn: e.DN, uid: text(e, "uid"), Person: directory.Person{Source: directory.LDAP, SourceID: sourceID(e)}}
-	for _, status := range statusAttributes {
-		if value := strings.TrimSpace(text(e, status.name)); value != "" {
-			a.hasStatus, a.Inactive = true, a.Inactive || status.ended(value, l.now)
-		}
-	}
+	a.readStatus(e, l.now)
 	if l.report.People++; l.report.People > directory.MaxPeople && (!a.Inactive || len(l.accounts) > 2*directory.MaxPeople) {
 		return
 	}
@@ -130,7 +155,7 @@ func sourceID(e *ldap.Entry) string {
 // readDetails leaves out invalid values with a warning, and reports whether the account can be stored.
 func (l *listing) readDetails(a *account, e *ldap.Entry) bool {
 	p := directory.Person{
-		User: a.User, Folded: a.Folded, Source: directory.LDAP, SourceID: cmp.Or(a.SourceID, a.User.MRI), Inactive: a.Inactive,
+		User: a.User, Folded: a.Folded, Source: directory.LDAP, SourceID: cmp.Or(a.SourceID, a.User.MRI), Inactive: a.Inactive, Expires: a.Expires,
 		UserName: a.UserName, DisplayName: a.DisplayName, GivenName: a.GivenName, FamilyName: text(e, "sn"), Mail: a.Mail, Addresses: otherAddresses(e),
 		Title: text(e, "title"), Department: text(e, "department", "ou", "departmentNumber"),
 		Phone: text(e, "telephoneNumber", "mobile"), Office: text(e, "physicalDeliveryOfficeName", "roomNumber"),

@@ -359,3 +359,12 @@ func TestActiveDirectoryAccountWithoutItsStatusStaysOut(t *testing.T) {
 		s.wantOut(step[1])
 	}
 }
+
+func TestTheEarliestExpiryIsTheLeavingDate(t *testing.T) {
+	s := newServer(t, 1, "")
+	s.people["p0"]["accountExpires"], s.people["p0"]["pwdEndTime"] = []string{"132539328010000000"}, []string{"20220101000000Z"}
+	s.sync(Options{})
+	if p, want := s.entry("p0"), time.Date(2021, 1, 1, 0, 0, 1, 0, time.UTC); p.Inactive || p.Expires != want.Unix() {
+		t.Errorf("got %+v, want an active person who leaves at %v", p, want)
+	}
+}

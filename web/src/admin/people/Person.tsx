@@ -17,7 +17,7 @@ const isOut = ({ active, revoked }: Entry) => !active || !!revoked;
 
 /** Says whether a person can sign in, if that needs a word. */
 export function Standing({ entry }: { entry: Entry }) {
-  if (isOut(entry)) return <State tone="bad">Locked out</State>;
+  if (isOut(entry)) return <State tone="bad">{entry.revoked ? 'Locked out' : 'Deactivated'}</State>;
   if (entry.expires) return <State tone="warn">Leaves on {dayText(entry.expires)}</State>;
   return entry.source === 'claims' ? <State tone="plain">Known from sign-in</State> : null;
 }
@@ -35,10 +35,14 @@ export function Person({ user }: { user: string }) {
   const refresh = () => setAsked(asked + 1);
   // A new mail address or user name gives the person a new id.
   const onEdited = (saved?: string) =>
-    request<Entry>('GET', 'directory/people', { user }).then(refresh, async () => {
-      const { people } = await request<{ people: Entry[] }>('GET', 'directory/list', { tenant, text: saved, limit: 1 });
-      location.replace(people[0] ? linkToEntry(people[0].user) : '#people');
-    });
+    request<Entry>('GET', 'directory/people', { user })
+      .catch(() => undefined)
+      .then(async (entry) => {
+        if (entry && (entry.active || entry.source !== 'claims' || !saved)) return refresh(); // a leaver's former id stays listed
+        const found = await request<{ people: Entry[] }>('GET', 'directory/list', { tenant, text: saved, limit: 1 });
+        if (found.people[0]?.user === user) return refresh();
+        location.replace(found.people[0] ? linkToEntry(found.people[0].user) : '#people');
+      });
   return (
     <div class="stack">
       <a class="small" href={`#people?tenant=${tenant}`}>
@@ -102,7 +106,8 @@ function Details({
         {shown.map((field) => (
           <div>
             <dt class="muted small">
-              {labels[field]} {entry.own?.includes(field) && '(set by the person)'}
+              {field === 'externalId' ? 'Id at the source' : labels[field]}{' '}
+              {entry.own?.includes(field) && '(set by the person)'}
             </dt>
             <dd>
               <bdi>{values[field]}</bdi>
@@ -147,7 +152,7 @@ function SignInPanel({ entry, onChange }: { entry: Entry; onChange: () => void }
             </p>
             <p>
               {unlists
-                ? 'Colleagues no longer see them.'
+                ? 'Colleagues no longer see them, unless an import lists them as active.'
                 : `Colleagues see them as offline until ${owner ?? 'an administrator'} deactivates them.`}{' '}
               Their data is kept.
             </p>
