@@ -20,8 +20,9 @@ func TestReleaseBesideMirror(t *testing.T) {
 	for i, owner := range c.nodes {
 		w, err := newCrossWriter(t.Context(), c, owner, i)
 		testkit.Must(t, err)
-		if err := w.publish(w.ctx, c.nodes[1], w.who, mirroredMeeting); !errors.As(err, new(*refusal)) {
-			t.Errorf("owned by %s: got %v, want a refusal", owner.name, err)
+		err = w.publish(w.ctx, c.nodes[1], w.who, mirroredMeeting)
+		if refused, ok := errors.AsType[*refusal](err); !ok || refused.code != "older_member" {
+			t.Errorf("owned by %s: got %v, want older_member", owner.name, err)
 		}
 		testkit.Must(t, w.publish(w.ctx, c.nodes[1], w.who, `{"source":"app","key":"teams","availability":"Away","idleMs":60000}`))
 	}
@@ -51,7 +52,7 @@ func TestReleaseKeepsMirrorAndDays(t *testing.T) {
 	r.stop(t)
 	r.start(t, fourthRelease)
 	call(http.MethodPost, "/v1/publish", `{"source":"note","note":"Written by the release"}`)
-	call(http.MethodGet, own, "", `"availability":"Busy"`, "outOfOffice", "Written by the release")
+	call(http.MethodGet, own, "", `"availability":"Busy","activity":"Busy"`, "outOfOffice", "Written by the release")
 	r.stop(t)
 	r.start(t, today)
 	call(http.MethodGet, own, "", `"activity":"InAMeeting"`, "outOfOffice", "Written by the release")

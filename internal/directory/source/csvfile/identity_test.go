@@ -90,3 +90,14 @@ func TestSlacksExportIsRead(t *testing.T) {
 		"ada,ada@example.com,Member,1,U1,Ada Lovelace,countess\nbob,bob@example.com,Deactivated,0,U2,Bob Marsh,\n", byMail)
 	wantList(t, s, "Ada Lovelace|ada@example.com|ada\nBob Marsh|bob@example.com|bob|inactive")
 }
+
+func TestARowWithoutNamesListsAPersonWhoHasSignedIn(t *testing.T) {
+	o := Options{Names: true, UserClaim: "email"}
+	s := with(t, directory.New(tenant, true), directory.Person{User: named("ada@example.com"), DisplayName: "Ada", Mail: "ada@example.com", Source: directory.Claims})
+	id, _ := named("ada@example.com").GUID()
+	for text, want := range map[string]directory.Source{exported(t, s): directory.Claims, "Rollcall ID,Active\n" + id + ",yes\n": directory.CSV} {
+		if p, _ := mustLoad(t, s, text, o).Person(named("ada@example.com")); p.Source != want || p.DisplayName != "Ada" {
+			t.Errorf("after %q she is %+v, want the source %v", text, p, want)
+		}
+	}
+}
