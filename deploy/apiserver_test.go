@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,37 +18,44 @@ import (
 	"rollcall/internal/testkit"
 )
 
-// controlPlane is a real etcd, API server, controller manager and scheduler. There is no kubelet, so no container runs.
+// controlPlane is a real etcd, API server, controller manager and scheduler. Without a guest, no container runs.
 type controlPlane struct {
 	t    *testing.T
 	dir  string
+	url  string
 	http *http.Client
 }
 
 const (
-	apiServer = "https://127.0.0.1:16443"
-	apiToken  = "the-token-of-the-test"
-	podsPath  = "/api/v1/namespaces/company/pods"
-	zoneLabel = "topology.kubernetes.io/zone"
+	apiToken     = "the-token-of-the-test"
+	podsPath     = "/api/v1/namespaces/company/pods"
+	claimsPath   = "/api/v1/namespaces/company/persistentvolumeclaims"
+	jobsPath     = "/apis/batch/v1/namespaces/company/jobs"
+	setPath      = "/apis/apps/v1/namespaces/company/statefulsets/rollcall"
+	serviceRange = "192.0.2.0/24"
+	zoneLabel    = "topology.kubernetes.io/zone"
 )
 
-func startControlPlane(t *testing.T) *controlPlane {
-	k := &controlPlane{t, t.TempDir(), &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}}
+// startControlPlane listens on ip, and has the namespace company. The scheduler is started separately.
+func startControlPlane(t *testing.T, ip string, moreControllers ...string) *controlPlane {
+	k := &controlPlane{t, t.TempDir(), "https://" + ip + ":16443", &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}}
 	run(t, "ip", "link", "set", "lo", "up")
 	run(t, "openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", k.dir+"/accounts.key")
 	write(t, k.dir+"/tokens", apiToken+",admin,admin,system:masters\n")
 	write(t, k.dir+"/config", `{"apiVersion": "v1", "kind": "Config", "current-context": "test",
-		"clusters": [{"name": "test", "cluster": {"server": "`+apiServer+`", "insecure-skip-tls-verify": true}}],
+		"clusters": [{"name": "test", "cluster": {"server": "`+k.url+`", "insecure-skip-tls-verify": true}}],
 		"users": [{"name": "admin", "user": {"token": "`+apiToken+`"}}],
 		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "admin", "namespace": "company"}}]}`)
-	k.start("etcd", "--data-dir=etcd", "--unsafe-no-fsync")
-	k.start("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379", "--bind-address=127.0.0.1", "--secure-port=16443", "--cert-dir=.",
-		"--advertise-address=192.0.2.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=192.0.2.0/24",
+	etcd := "http://" + ip + ":2379"
+	k.start("etcd", "--data-dir=etcd", "--unsafe-no-fsync", "--listen-client-urls="+etcd, "--advertise-client-urls="+etcd, "--listen-peer-urls=http://"+ip+":2380")
+	k.start("kube-apiserver", "--etcd-servers="+etcd, "--bind-address="+ip, "--secure-port=16443", "--cert-dir=.",
+		"--advertise-address=192.0.2.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range="+serviceRange,
 		"--token-auth-file=tokens", "--service-account-issuer=test", "--service-account-key-file=accounts.key",
 		"--service-account-signing-key-file=accounts.key", "--feature-gates=PodTopologyLabelsAdmission=true",
-		"--disable-admission-plugins=TaintNodesByCondition")
+		"--disable-admission-plugins=TaintNodesByCondition", "--kubelet-preferred-address-types=InternalIP")
 	testkit.AwaitText(t, func() string { status, _ := k.try("GET", "/readyz", ""); return status }, "200 OK")
-	k.startController("kube-controller-manager", "--controllers=statefulset,serviceaccount,persistentvolume-binder")
+	k.startController("kube-controller-manager", "--controllers="+strings.Join(append(moreControllers, "statefulset,job,serviceaccount,persistentvolume-binder"), ","))
+	k.call("POST", "/api/v1/namespaces", `{"metadata": {"name": "company", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`)
 	return k
 }
 
@@ -59,7 +67,7 @@ func (k *controlPlane) startController(program string, args ...string) {
 // after five minutes.
 func (k *controlPlane) startScheduler() {
 	testkit.AwaitText(k.t, func() (phases string) {
-		for _, claim := range k.call("GET", "/api/v1/namespaces/company/persistentvolumeclaims", "").at("items").list() {
+		for _, claim := range k.call("GET", claimsPath, "").at("items").list() {
 			phases += claim.text("status.phase") + " "
 		}
 		return phases
@@ -68,7 +76,7 @@ func (k *controlPlane) startScheduler() {
 }
 
 func (k *controlPlane) start(program string, args ...string) {
-	log, err := os.Create(k.dir + "/" + program + ".log")
+	log, err := os.Create(k.dir + "/" + filepath.Base(program) + ".log")
 	testkit.Must(k.t, err)
 	c := exec.Command(program, args...)
 	c.Dir, c.Stdout, c.Stderr, c.SysProcAttr = k.dir, log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -83,7 +91,7 @@ func (k *controlPlane) start(program string, args ...string) {
 
 // try returns the status and the body of a response, or an error's text as the status.
 func (k *controlPlane) try(method, path, body string) (status, answer string) {
-	r, err := http.NewRequest(method, apiServer+path, strings.NewReader(body))
+	r, err := http.NewRequest(method, k.url+path, strings.NewReader(body))
 	testkit.Must(k.t, err)
 	r.Header.Set("Authorization", "Bearer "+apiToken)
 	r.Header.Set("Content-Type", map[bool]string{false: "application/json", true: "application/merge-patch+json"}[method == "PATCH"])
@@ -112,6 +120,17 @@ func (k *controlPlane) addMachine(name, zone string) {
 		"status": {"allocatable": {"cpu": "8", "memory": "16Gi", "pods": "10"}}}`, name, zoneLabel, zone))
 	k.call("POST", "/api/v1/persistentvolumes", fmt.Sprintf(`{"metadata": {"name": %q},
 		"spec": {"capacity": {"storage": "10Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/unused"}}}`, name))
+}
+
+// addLateVolumes adds the storage class late, which binds a claim only when a pod uses it, with a volume of each size.
+func (k *controlPlane) addLateVolumes(machine string, sizes ...string) {
+	k.call("POST", "/apis/storage.k8s.io/v1/storageclasses",
+		`{"metadata": {"name": "late"}, "provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer"}`)
+	for i, size := range sizes {
+		k.call("POST", "/api/v1/persistentvolumes", fmt.Sprintf(`{"metadata": {"name": "late-%d"}, "spec": {"storageClassName": "late",
+			"capacity": {"storage": %q}, "accessModes": ["ReadWriteOnce"], "local": {"path": "/volumes/%[1]d"}, "nodeAffinity": {"required":
+			{"nodeSelectorTerms": [{"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [%[3]q]}]}]}}}}`, i, size, machine))
+	}
 }
 
 // kubelet reports the scheduled pods as running and ready, and returns each pod's zone or state.
@@ -151,8 +170,7 @@ extraVolumeMounts: [{name: ldap, mountPath: /etc/rollcall/ldap, readOnly: true}]
 
 func TestChartOnAPIServer(t *testing.T) {
 	beginAsRoot(t, "openssl", "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
-	k := startControlPlane(t)
-	k.call("POST", "/api/v1/namespaces", `{"metadata": {"name": "company", "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`)
+	k := startControlPlane(t, "127.0.0.1")
 	for i, zone := range []string{"a", "a", "a", "b", "c"} {
 		k.addMachine(fmt.Sprint("machine-", i), zone)
 	}
@@ -175,20 +193,48 @@ func TestChartOnAPIServer(t *testing.T) {
 	has(t, k.call("GET", "/apis/networking.k8s.io/v1/namespaces/company/ingresses/rollcall", "").text("spec"),
 		"host:presence.example.com", "secretName:presence", "service:map[name:rollcall port:map[number:8080]]")
 
+	helm = append(helm, "--set", "backup.enabled=true,backup.className=late")
+	k.turnBackupsOn(helm)
+
 	t.Log("going from three replicas to two ends one pod")
-	const set = "/apis/apps/v1/namespaces/company/statefulsets/rollcall"
-	revision := k.call("GET", set, "").text("status.updateRevision")
+	revision := k.call("GET", setPath, "").text("status.updateRevision")
 	run(t, append(helm, "--set", "replicas=2")...)
-	testkit.AwaitText(t, func() string { return k.call("GET", set, "").text("status") }, "observedGeneration:2")
+	testkit.AwaitText(t, func() string { return k.call("GET", setPath, "").text("status") }, "observedGeneration:2")
 	testkit.AwaitText(t, k.kubelet, "[rollcall-2 ends, runs in ")
-	if now := k.call("GET", set, "").text("status.updateRevision"); now != revision {
+	if now := k.call("GET", setPath, "").text("status.updateRevision"); now != revision {
 		t.Errorf("scaling has started a rolling update from %s to %s", revision, now)
 	}
 	has(t, k.call("GET", "/api/v1/namespaces/company/configmaps/rollcall", "").text("data.expect"), "1")
 
-	t.Log("a restore stops all nodes and the scheduled backups")
-	run(t, append(helm, "--set", "backup.enabled=true,restore.from=/backups,restore.identitySecret=age")...)
-	has(t, k.call("GET", set, "").text("spec.replicas"), "0")
+	k.restoreAfterScalingByHand(helm)
+}
+
+func (k *controlPlane) turnBackupsOn(helm []string) {
+	t := k.t
+	t.Log("helm --wait ends although the backups' claim is bound only at its first use")
+	k.addLateVolumes("machine-0", "20Gi")
+	run(t, append(helm, "--wait", "--timeout", maxWait.String())...)
+	has(t, k.call("GET", claimsPath+"/rollcall-backups", "").text("status.phase"), "Bound")
+	has(t, k.call("GET", jobsPath, "").text("items"), "rollcall-first-backup-")
+
+	t.Log("a later upgrade makes no backup, which would displace an older one")
+	run(t, append(helm, "--set", "backup.keep=7")...)
+	if jobs := k.call("GET", jobsPath, "").at("items").list(); len(jobs) > 0 {
+		t.Errorf("there is still the Job %s", jobs[0].text("metadata.name"))
+	}
+}
+
+func (k *controlPlane) restoreAfterScalingByHand(helm []string) {
+	t := k.t
+	t.Log("a restore stops all nodes and the scheduled backups; after kubectl scale it needs --force-conflicts")
+	k.call("PATCH", setPath+"/scale?fieldManager=kubectl", `{"spec": {"replicas": 4}}`)
+	restore := append(slices.Clone(helm), "--set", "restore.from=/backups,restore.identitySecret=age")
+	fails(t, ".spec.replicas", restore...)
+	k.call("DELETE", jobsPath+"/rollcall-restore?propagationPolicy=Background", "")
+	run(t, append(restore, "--force-conflicts")...)
+	has(t, k.call("GET", setPath, "").text("spec.replicas"), "0")
 	has(t, k.call("GET", "/apis/batch/v1/namespaces/company/cronjobs/rollcall-backup", "").text("spec.suspend"), "true")
-	has(t, k.call("GET", "/apis/batch/v1/namespaces/company/jobs/rollcall-restore", "").text("spec.template.spec.volumes"), "data-rollcall-0", "rollcall-backups")
+	has(t, k.call("GET", jobsPath+"/rollcall-restore", "").text("spec.template.spec.volumes"), "data-rollcall-0", "rollcall-backups")
+	run(t, helm...)
+	has(t, k.call("GET", setPath, "").text("spec.replicas"), "3")
 }

@@ -123,6 +123,38 @@ func TestChartEncryptsTheAdminPort(t *testing.T) {
 		"https://rollcall-admin:8081", "value:"+folder+"/ca.crt", "mountPath:"+folder, "secretName:operators")
 }
 
+// A tool that only renders the chart applies the Job again and again, and Kubernetes refuses a change to a Job's pod.
+func TestChartRendersTheFirstBackup(t *testing.T) {
+	begin(t)
+	first := func(values string) doc {
+		for name, object := range render(t, "backup.enabled=true,"+values) {
+			if strings.HasPrefix(name, "Job/") && strings.Contains(name, "-first-backup-") {
+				return object
+			}
+		}
+		return doc{}
+	}
+	job := first("replicas=3")
+	has(t, job.text("spec.template.spec.volumes"), "claimName:rollcall-backups")
+	for values, same := range map[string]bool{
+		"replicas=5": true, "restore.from=/backups": true, "image.tag=next": false, "backup.keep=3": false, "podLabels.team=a": false,
+	} {
+		other := first(values)
+		if (other.text("metadata.name") == job.text("metadata.name")) != same || (other.text("spec.template") == job.text("spec.template")) != same {
+			t.Errorf("with %s, name and pod should both be the same: %t\n%v", values, same, other)
+		}
+	}
+	// It must leave the claim to a restore that reads it, and bind it beside one that does not.
+	has(t, first("restore.from=/backups").text("spec.suspend"), "true")
+	has(t, first("restore.from=-").text("spec.suspend"), "false")
+	if name := first("fullnameOverride=" + strings.Repeat("n", 52)).text("metadata.name"); name == "" || len(name) > 63 {
+		t.Errorf("the name %q does not fit in a label", name)
+	}
+	if first("backup.existingClaim=own").value != nil {
+		t.Error("there is a Job for a claim that is not the chart's")
+	}
+}
+
 func TestChartRunsConnectors(t *testing.T) {
 	begin(t)
 	if _, ok := render(t, "podMonitor.enabled=true")["Deployment/rollcall-connectors"]; ok {

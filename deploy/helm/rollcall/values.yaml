@@ -108,7 +108,7 @@ connectors:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 512Mi}
 
-# A CronJob that backs up all nodes into a volume of its own.
+# A CronJob that backs up all nodes into a volume of its own. If the chart creates the claim, a Job makes the first backup at once.
 backup:
   enabled: false
   schedule: "0 2 * * *" # the alert RollcallBackupOld expects at least one a day

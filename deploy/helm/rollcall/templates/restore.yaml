@@ -1,7 +1,7 @@
 {{- with .Values.restore }}
 {{- if .from }}
 {{- if ge (int .pod) (int $.Values.replicas) }}{{ fail "restore.pod must be less than replicas" }}{{ end }}
-{{- $readsBackups := append .reapply .from | toJson | contains "\"/backups" }}
+{{- $readsBackups := include "rollcall.restoreReadsBackups" $ }}
 # The Job fails while the pod's node is still draining, and Kubernetes then runs it again.
 apiVersion: batch/v1
 kind: Job
