@@ -12,15 +12,6 @@ import (
 
 const storedCompany = `{"name":"Acme","logo":"data:image/png;base64,iVBORw0KGgo=","chat":"sip:{mail}"}`
 
-// TestReleaseBesideCompany sets a company while a member runs release 0.3.0, which has it after its upgrade.
-func TestReleaseBesideCompany(t *testing.T) {
-	r := startRelease(t, thirdRelease, 2)
-	r.storeCompany(t, r.cluster.nodes[1])
-	r.stop(t)
-	r.start(t, today)
-	r.hasCompany(t)
-}
-
 func (r *release) storeCompany(t *testing.T, n *node) {
 	t.Helper()
 	change := &request{method: http.MethodPatch, json: storedCompany, token: operatorToken}

@@ -20,7 +20,7 @@ func TestReleaseBesideMirror(t *testing.T) {
 	for i, owner := range c.nodes {
 		w, err := newCrossWriter(t.Context(), c, owner, i)
 		testkit.Must(t, err)
-		err = w.publish(w.ctx, c.nodes[1], w.who, mirroredMeeting)
+		_, err = fetch(w.ctx, c.http, c.nodes[1].url("/v1/publish"), &request{method: http.MethodPost, json: mirroredMeeting, token: w.person(w.who)})
 		if refused, ok := errors.AsType[*refusal](err); !ok || refused.code != "older_member" {
 			t.Errorf("owned by %s: got %v, want older_member", owner.name, err)
 		}
