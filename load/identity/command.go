@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"os"
-	"os/exec"
-	"runtime"
 	"strings"
 	"time"
 
@@ -34,10 +32,7 @@ func RunCommand(ctx context.Context, command string, n Needs) (*Command, error) 
 	for _, u := range n.generate() {
 		fmt.Fprintf(&in, "%s %s\n", u.Tenant, strings.TrimPrefix(u.MRI, "8:orgid:"))
 	}
-	cmd := exec.CommandContext(ctx, "sh", "-c", command)
-	if runtime.GOOS == "windows" {
-		cmd = exec.CommandContext(ctx, "cmd", "/C", command)
-	}
+	cmd := shell(ctx, command)
 	cmd.Stdin, cmd.Stderr = &in, os.Stderr
 	cmd.WaitDelay = time.Second // a child of the shell may outlive it and keep the pipe open
 	out, err := cmd.Output()

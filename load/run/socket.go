@@ -236,6 +236,7 @@ func code(err error) string {
 	var told *messages.Error
 	var refused *socket.Refused
 	var closed *socket.Closed
+	var errno syscall.Errno
 	var network net.Error
 	switch {
 	case errors.As(err, &told):
@@ -246,15 +247,11 @@ func code(err error) string {
 		return fmt.Sprintf("closed_%d", closed.Code)
 	case errors.Is(err, socket.ErrFrame), errors.Is(err, socket.ErrLarge):
 		return "broken_frame"
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return "connection_refused"
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return "no_free_port"
-	case errors.Is(err, syscall.EMFILE):
-		return "no_free_descriptor"
+	case errors.As(err, &errno) && errnoCodes[errno] != "":
+		return errnoCodes[errno]
 	case errors.As(err, &network) && network.Timeout():
 		return "timeout"
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "connection_lost"
 	}
 	return "other_error"
