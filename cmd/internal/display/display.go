@@ -156,10 +156,15 @@ func Size(n int64) string {
 	return fmt.Sprintf("%.1f %s", v, units[i])
 }
 
-// IsTerminal reports whether f is a character device, such as a terminal.
+// IsTerminal reports whether f is a character device, such as a terminal. Ask it before writing escape codes to f,
+// because it also turns them on in a Windows console.
 func IsTerminal(f *os.File) bool {
 	st, err := f.Stat()
-	return err == nil && st.Mode()&os.ModeCharDevice != 0
+	if err != nil || st.Mode()&os.ModeCharDevice == 0 {
+		return false
+	}
+	enableEscapeCodes(f)
+	return true
 }
 
 // Redraw overwrites the screen with text. If screen is false, it prints text only if that differs from *last. It stores

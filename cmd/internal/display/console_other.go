@@ -1,0 +1,7 @@
+//go:build !windows
+
+package display
+
+import "os"
+
+func enableEscapeCodes(*os.File) {}
