@@ -1,10 +1,8 @@
 package agent
 
 import (
-	"crypto/rand"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -45,12 +43,7 @@ func (p Program) Update() error {
 	if err := copyExecutable(fresh, running); err != nil {
 		return err
 	}
-	if runtime.GOOS == "windows" {
-		if err := p.Remove(); err != nil {
-			return err
-		}
-	}
-	return atomicfile.Rename(fresh, string(p))
+	return p.replaceWith(fresh)
 }
 
 func copyExecutable(to, from string) error {
@@ -68,17 +61,4 @@ func copyExecutable(to, from string) error {
 	}
 	_, err = io.Copy(target, source)
 	return errors.Join(err, target.Sync(), target.Close())
-}
-
-// Remove deletes the copy, if there is one. Windows can neither delete nor replace a running program, so there such a
-// copy is moved to the temporary files.
-func (p Program) Remove() error {
-	switch err := os.Remove(string(p)); {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil && runtime.GOOS == "windows":
-		return os.Rename(string(p), filepath.Join(os.TempDir(), "rollcall-"+rand.Text()+".tmp"))
-	default:
-		return err
-	}
 }

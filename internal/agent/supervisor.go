@@ -25,6 +25,9 @@ func Supervise(ctx context.Context, f Folder, command []string) error {
 	output := logFile(f.LogPath())
 	log := slog.New(slog.NewTextHandler(output, nil))
 	err := f.occupy(ctx, func(ctx context.Context) {
+		if program, err := UserProgram(); err == nil {
+			program.removeReplaced() // the agent that ran the old copy has stopped now
+		}
 		for delay := firstRestartDelay; ; delay = min(2*delay, longestRestartDelay) {
 			began := time.Now()
 			err := runProcess(ctx, command, output)
