@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	packages = flag.String("deploy.packages", "", "directory that make packages has filled; by default the tests build packages")
+	packages = flag.String("deploy.packages", "", "directory that make packages has filled; default: $ROLLCALL_PACKAGES, or else the tests build packages")
 	isolated = flag.Bool("deploy.isolated", false, "set by the tests: the process has a network and mounts of its own")
 )
 
@@ -57,6 +57,11 @@ func TestMain(m *testing.M) {
 
 // prepare puts bin/tools on PATH for the tests' shell scripts, and builds the packages unless some are given.
 func prepare() error {
+	if given := os.Getenv("ROLLCALL_PACKAGES"); *packages == "" && given != "" {
+		if *packages = given; !filepath.IsAbs(given) {
+			*packages = filepath.Join("..", given) // relative to the repository's root
+		}
+	}
 	bin, err := filepath.Abs("../bin")
 	if err = errors.Join(err, os.Setenv("PATH", bin+"/tools:"+os.Getenv("PATH"))); err != nil || *packages != "" {
 		return err
