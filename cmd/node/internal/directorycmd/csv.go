@@ -152,7 +152,7 @@ func drawImport(w io.Writer, r *admin.ImportReport) {
 
 func drawReactivated(w io.Writer, people directory.Mentions) {
 	if people.Count > 0 {
-		display.Line(w, "! Reactivated, and can sign in again unless they are locked out: %s.", people.String())
+		display.Line(w, "! Reactivated, and can sign in again: %s.", people.String())
 	}
 }
 
