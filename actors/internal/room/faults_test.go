@@ -215,3 +215,34 @@ func TestAMemberWhoMovesWhileTheRoomsNodeHangsStays(t *testing.T) {
 		ada.sawLeave()
 	})
 }
+
+// The viewer's gateway misses that two members swap gateways, and then gets both lists anew. Whichever comes first lacks a
+// member. Goroutines decide whether a frame falls between the two, so there are many rounds.
+func TestMembersWhoSwapGatewaysUnseenDoNotLeave(t *testing.T) {
+	inCluster(t, func(t *testing.T, n *Network, nodes []*PeerNode) {
+		name := roomOf(nodes[1])
+		ada := connect(t, nodes[0], "ada").enter(name)
+		bob := [2]*guest{connect(t, nodes[1], "bob").enter(name), connect(t, nodes[2], "bob")}
+		cy := [2]*guest{connect(t, nodes[2], "cy").enter(name), connect(t, nodes[1], "cy")}
+		for round := range testkit.Size(50, 10) {
+			Wait(time.Second)
+			from, to := round%2, 1-round%2
+			n.Losing(func(_, to string, e *messages.Envelope) bool {
+				return to == nodes[0].ID && len(e.Routed) > 0 && strings.Contains(e.Routed[0].Type, "RoomNews")
+			})
+			bob[to].enter(name)
+			cy[to].enter(name)
+			Wait(settle)
+			bob[from].leave()
+			cy[from].leave()
+			Wait(settle)
+			n.Losing(nil)
+			cy[to].set(fmt.Sprint(round)) // shows the gap
+			Wait(2 * time.Second)
+			ada.sees(fmt.Sprint("ada bob cy=", round))
+			if ada.sawLeave(); t.Failed() {
+				t.Fatal("in round", round)
+			}
+		}
+	})
+}

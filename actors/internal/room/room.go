@@ -17,6 +17,8 @@ const (
 	syncTimeout = time.Second
 	// maxOvertime is how long an absent entry may outlast its grace because the actor is out of reach.
 	maxOvertime = 4 * time.Second
+	// answerSpread is the longest time between the lists of one answer of the actor.
+	answerSpread = 50 * time.Millisecond
 )
 
 // room is a room in which this gateway has visitors.
@@ -40,6 +42,10 @@ type room struct {
 	syncedAt    time.Time        // when the actor last answered; zero until then
 	unsureUntil time.Time        // until when the actor may lack members
 	cutAt       time.Time        // when the actor was last out of reach
+
+	arrived   []*messages.RoomList // the lists of the actor's answer so far, in a room that has been synced before
+	arrivedAt time.Time            // when the first of them came
+	removed   *[]placed            // collects the entries that they remove; nil unless they are being applied
 
 	members []*member // sorted by MRI
 	public  *view     // nil if it must be made again
@@ -111,15 +117,38 @@ func (r *room) send(now time.Time) {
 
 func (r *room) syncDue(now time.Time) bool { return !r.synced && !now.Before(r.syncAt) }
 
-// onNews handles a message of the room's actor.
+// onNews handles a message of the room's actor. The lists of an answer are applied together, because a member who has moved
+// between two gateways would otherwise be in neither list for a moment.
 func (r *room) onNews(m *messages.RoomNews, now time.Time) {
-	switch {
+	if m.List != nil && r.syncs > 0 && !r.syncedAt.IsZero() {
+		if r.arrived = append(r.arrived, m.List); len(r.arrived) == 1 {
+			r.arrivedAt = now
+		}
+		return
+	}
+	switch r.applyArrived(now); {
 	case m.List != nil:
 		r.onList(m.List, now)
 	case m.Resend:
 		r.resync(now)
 	case m.Complete && r.syncs > 0: // otherwise it answers a list from before the last reason to resync
 		r.onComplete(m, now)
+	}
+}
+
+// applyArrived adds the entries of all lists before it removes any, so that a member who has moved keeps their status.
+func (r *room) applyArrived(now time.Time) {
+	if len(r.arrived) == 0 {
+		return
+	}
+	var removed []placed
+	r.removed = &removed
+	for _, l := range r.arrived {
+		r.onList(l, now)
+	}
+	r.arrived, r.removed = nil, nil
+	for _, e := range removed {
+		r.remove(e.RoomEntry, e.copy)
 	}
 }
 
@@ -180,7 +209,13 @@ func (r *room) addLost(m *messages.RoomList, now time.Time) {
 }
 
 func (r *room) applyTo(l *list, m *messages.RoomList, now time.Time) {
-	l.apply(m, now, func(before, after *messages.RoomEntry) { r.exchange(before, placed{RoomEntry: after, copy: l}, now) })
+	l.apply(m, now, func(before, after *messages.RoomEntry) {
+		if after == nil && r.removed != nil {
+			*r.removed = append(*r.removed, placed{RoomEntry: before, copy: l})
+		} else {
+			r.exchange(before, placed{RoomEntry: after, copy: l}, now)
+		}
+	})
 }
 
 func (r *room) dropCopy(gateway string, now time.Time) {
@@ -238,6 +273,9 @@ func (r *room) cutOff() bool {
 func (r *room) check(now time.Time) {
 	if r.cutOff() {
 		r.cutAt = now
+	}
+	if now.Sub(r.arrivedAt) >= answerSpread { // the end of the answer may wait for a gateway that hangs
+		r.applyArrived(now)
 	}
 	for i := len(r.visits) - 1; i >= 0; i-- { // a visit may end
 		r.visits[i].check(now)
