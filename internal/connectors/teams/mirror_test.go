@@ -129,16 +129,16 @@ func TestThreeRequestsARoundAndOneBadID(t *testing.T) {
 		people := w.available(1301)
 		w.set(guid(7), "Busy/InACall")
 		w.list(append(people, client.Person{User: "name:ada"}))
-		if w.want(7, "Busy/InACall"); len(w.polls) != 3 || w.changes != 1301 {
-			t.Fatalf("%d requests and %d changes", len(w.polls), w.changes)
+		if w.want(7, "Busy/InACall"); w.requests() != 3 || w.changes != 1301 {
+			t.Fatalf("%d requests and %d changes", w.requests(), w.changes)
 		}
 		w.change(func() { w.bad, w.pairs[guid(8)] = guid(7), "Away/Away" })
 		wait(m.Interval)
 		w.want(8, "Away/Away")
 		w.change(func() { w.polls = nil })
 		wait(m.Interval)
-		if r := m.env.Status.Snapshot(); len(w.polls) != 2 || len(r.Problems) != 2 || r.Failure != "" {
-			t.Errorf("%d requests for the others, and the status %+v", len(w.polls), r)
+		if r := m.env.Status.Snapshot(); w.requests() != 2 || len(r.Problems) != 2 || r.Failure != "" {
+			t.Errorf("%d requests for the others, and the status %+v", w.requests(), r)
 		}
 		wait(5 * time.Minute)
 		w.want(7, "")
@@ -290,8 +290,8 @@ func TestIDsThatDeriveFromNamesAreNotAskedFor(t *testing.T) {
 		m, _ := w.start(byID)
 		ada, _ := presence.NamedUser(presence.TenantID{1}, "ada@example.com")
 		w.list([]client.Person{{User: ada.MRI}})
-		if r := m.env.Status.Snapshot(); len(w.polls) > 0 || len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Text, "find-by") {
-			t.Errorf("%d requests, and the status %+v", len(w.polls), r)
+		if r := m.env.Status.Snapshot(); w.requests() > 0 || len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Text, "find-by") {
+			t.Errorf("%d requests, and the status %+v", w.requests(), r)
 		}
 	})
 }

@@ -135,3 +135,9 @@ func (s *service) mirror(api *client.API) *mirror {
 	})
 	return newMirror(c, env, graph)
 }
+
+// requests returns the number of polls.
+func (s *service) requests() (n int) {
+	s.change(func() { n = len(s.polls) })
+	return n
+}
