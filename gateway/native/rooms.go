@@ -100,12 +100,15 @@ func (s *stream) rightTo(room, token string) (func() error, error) {
 		if front.EndpointOwner(extra) != s.key.User {
 			return nil, messages.ErrForbidden.With("grant: the token is another user's")
 		}
+		if extra.Grant == nil || !extra.Grant.SeesRoom(room) {
+			extra = nil
+		}
 	}
 	return func() error {
 		switch {
 		case s.lease.identity().Grant.SeesRoom(room):
 			return nil
-		case extra == nil || extra.Grant == nil || !extra.Grant.SeesRoom(room):
+		case extra == nil:
 			return errRoomNotGranted
 		case !s.api.front.Now().Before(extra.Expires):
 			return auth.ErrExpired
