@@ -7,6 +7,9 @@ const (
 	// Times is the number of failures within Window at which a member counts as flapping.
 	Times  = 3
 	Window = 3 * time.Minute
+	// Hold is how long a flapping member stays in the member list after it is declared dead, so that shards are not copied
+	// every time its connection breaks briefly. A longer outage is no sign of flapping.
+	Hold = 15 * time.Second
 )
 
 // History holds the times of one member's latest failures, oldest first. The zero value has no failures.

@@ -22,9 +22,7 @@ const (
 	forgetDead = 24 * time.Hour // a member that has been dead for longer is no longer searched for
 	forgetLeft = 10 * time.Minute
 
-	// holdTime is how long a flapping member stays in the member list after it is declared dead, so that shards are not
-	// copied every time its connection breaks briefly. A longer outage is no sign of flapping.
-	holdTime = 15 * time.Second
+	holdTime = flapping.Hold
 	// firstHold replaces holdTime for a member that has returned only once, which may have been a single partition.
 	firstHold = 3 * time.Second
 	// A member declared dead stays listed for up to doubtTime while its data port answers, checked every askEvery.

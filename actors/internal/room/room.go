@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rollcall/cluster"
+	"rollcall/cluster/flapping"
 	"rollcall/cluster/topology"
 	"rollcall/internal/base/peerversion"
 	"rollcall/messages"
@@ -18,7 +19,7 @@ const (
 	syncTimeout = time.Second
 	// maxOvertime is how long an absent entry may outlast its grace because some gateway does not reach the actor. Nodes
 	// may disagree for that long on whether a member that has failed repeatedly is gone.
-	maxOvertime = 15 * time.Second
+	maxOvertime = flapping.Hold
 )
 
 // room is a room in which this gateway has visitors.
