@@ -114,7 +114,7 @@ func (u *user) onRegister(m *messages.Register) {
 // whatever the client has, so it must be neither a guess nor about to be replaced. An Offline that hides a device
 // waits exactly like that of a user without one, or the delay would reveal the device.
 func (u *user) holdsFirst(o *offer) bool {
-	if o.view == presence.Full && o.state.Availability != presence.Offline && (u.sessions.overdue(u.owner.Now()) || u.sessions.contested()) {
+	if o.view == presence.Full && o.state.Availability != presence.Offline && u.awaitInquiry(u.owner.Now()) {
 		return true
 	}
 	return u.record.nextChange(o) != 0 || o.state.Availability == presence.Offline &&

@@ -266,3 +266,28 @@ func TestWatchersRecoverIfALeavingNodesReleaseIsLost(t *testing.T) {
 		d.Wants(u, presence.Busy, presence.ActInACall)
 	})
 }
+
+// The owner asks about a departed device, and one gateway does not answer. Another owner may have announced Offline
+// already, so the end of a note must not announce the device again.
+func TestOwnerAnnouncesNoDeviceWhoseGraceHasEnded(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.UserOn("n1", "u")
+		phone, watcher := nodes[1].Connect(u, "phone"), nodes[1].Connect(n.UserOn("n2", "v"), "desk")
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		watcher.Add(u)
+		Wait(20 * time.Second)
+		nodes[0].MustPublish(u, Put(presence.NoteKey, presence.Note{Content: "back soon"}, time.Now().Add(17*time.Second)))
+		phone.Link.Closed()
+		Wait(14 * time.Second)
+		n.Losing(func(_, to string, e *messages.Envelope) bool {
+			return to == "n3" && slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.SessionInquiry" })
+		})
+		Wait(2 * time.Second)
+		watcher.Wants(u, presence.Busy, presence.ActInACall)
+		watcher.Forget()
+		Wait(5 * time.Second)
+		watcher.NeverSaw(presence.Busy)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"rollcall/actors/internal/env"
+	"rollcall/actors/internal/numbering"
 	"rollcall/actors/internal/write"
 	"rollcall/cluster"
 	"rollcall/cluster/topology"
@@ -182,7 +183,7 @@ func (u *user) endActivity(now time.Time) {
 func (u *user) announceDeferred(now time.Time) (until time.Time) {
 	r, w := &u.record, &u.watchers
 	switch {
-	case w.deferred == 0, u.sessions.contested() && !r.withheld():
+	case w.deferred == 0, u.awaitInquiry(now) && !r.withheld():
 	case u.awaitDevices(now) && !r.withheld():
 		return u.owner.GraceEnd(r.id.Shard())
 	case r.pending != nil: // this is called again after the commit
@@ -349,8 +350,12 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 	u.acknowledge(ctx, f, m.copies)
 	if f.announced {
 		u.owner.Metrics.Visible.Inc()
-		// This owner's own changes wait for a deferred announcement, unless they hide the user.
-		if f.cause.received != 0 || len(f.choices) > 0 || u.watchers.deferred == 0 || r.withheld() || r.gone {
+		// This owner's own changes wait for an inquiry and for a deferred announcement, unless they hide the user.
+		own := f.cause.received == 0 && len(f.choices) == 0 && !r.withheld() && !r.gone
+		if own && u.mayHaveLeft(u.owner.Now()) {
+			u.watchers.owe(numbering.Lowest)
+		}
+		if !own || u.watchers.deferred == 0 {
 			u.watchers.announce(f.cause)
 		}
 	}

@@ -231,10 +231,19 @@ func (u *user) handleList(ctx actor.Context) {
 	u.tryHandoff()
 }
 
-// awaitDevices reports whether an announcement should be delayed because the user may be online without this owner
-// knowing it yet. A new owner waits for a grace period, so that watchers do not see a false Offline.
+// mayHaveLeft reports whether the committed state shows the user as online while a session is past its deadline. Another
+// owner may have announced the end of that session already.
+func (u *user) mayHaveLeft(now time.Time) bool {
+	return u.record.state.Availability != presence.Offline && u.sessions.overdue(now)
+}
+
+// awaitInquiry reports whether another owner may show the user differently, until the gateways have answered this one.
+func (u *user) awaitInquiry(now time.Time) bool { return u.sessions.contested() || u.mayHaveLeft(now) }
+
+// awaitDevices reports whether an announcement should be delayed because this owner may be wrong about the user's devices.
+// A new owner waits for a grace period, so that watchers do not see a false Offline.
 func (u *user) awaitDevices(now time.Time) bool {
-	return u.sessions.contested() || now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (u.sessions.allLeft() || u.record.pending != nil)
+	return u.awaitInquiry(now) || now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (u.sessions.allLeft() || u.record.pending != nil)
 }
 
 // onRecheck applies changes that are due by now, and those of the directory. If m names a tenant, that tenant's policy has changed, so it also
