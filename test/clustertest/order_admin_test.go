@@ -13,7 +13,7 @@ import (
 
 var adminKinds = []*valueKind{
 	{name: "HTTP policy", valueView: policyView, prepare: ownTenant, write: writePolicy, noClear: true},
-	{name: "HTTP policy with If-Match", valueView: policyView, prepare: ownTenant, write: writePolicyIfMatch, noClear: true},
+	{name: "HTTP policy with If-Match", valueView: policyView, prepare: ownTenant, write: writePolicyIfMatch, noClear: true, rule: conditionalRule},
 	{
 		name: "revocation", valueView: switchView("revoked", notRevoked, readRevoked), write: revokeOrLift, clearName: "lift", withdraws: true,
 		prepare: func(ctx context.Context, w *orderWriter) error { return revokeOrLift(ctx, w, 1) }, // or a lift is refused

@@ -52,10 +52,11 @@ const (
 type orderRule int
 
 const (
-	ownerRule   orderRule = iota // only if skewed clocks order them across a cut
-	anyNodeRule                  // also if they are concurrent
-	importRule                   // also if it may have found nothing to change, before an unanswered write took effect
-	finalRule                    // never, as for the revocation of a key
+	ownerRule       orderRule = iota // only if skewed clocks order them across a cut
+	anyNodeRule                      // also if they are concurrent
+	importRule                       // also if it may have found nothing to change, before an unanswered write took effect
+	conditionalRule                  // like ownerRule, and if it may have found nothing to change, after a write that its owner could not know
+	finalRule                        // never, as for the revocation of a key
 )
 
 // orderJudge decides whether what was read fits a value's history.
@@ -90,6 +91,7 @@ func (j orderJudge) fieldVerdict(history []attempt, read string) valueVerdict {
 			case later.outcome != acknowledgedWrite:
 			case (j.rule == anyNodeRule || j.rule == importRule) && concurrent(a, later):
 			case j.rule == importRule && a.outcome == unansweredWrite && mayBeStored(history[:k], later.value):
+			case j.rule == conditionalRule && (a.outcome == unansweredWrite || j.acrossCut(a, later)) && mayBeStored(history[:k], later.value):
 			case j.rule != finalRule && j.orderedByClocks(a, later):
 				v = max(v, toleratedValue)
 			default:
@@ -112,9 +114,10 @@ func mayBeStored(history []attempt, value string) bool {
 // orderedByClocks is the one exception in docs/guarantees.md, "the true order across a partition". It reports
 // whether two writes went to different sides of a cut, closer in time than the skew between their nodes.
 func (j orderJudge) orderedByClocks(earlier, later attempt) bool {
-	if later.sent.Sub(earlier.ended) >= (j.skews[earlier.node] - j.skews[later.node]).Abs() {
-		return false
-	}
+	return later.sent.Sub(earlier.ended) < (j.skews[earlier.node]-j.skews[later.node]).Abs() && j.acrossCut(earlier, later)
+}
+
+func (j orderJudge) acrossCut(earlier, later attempt) bool {
 	return slices.ContainsFunc(j.faults, func(f faultRecord) bool {
 		apart := (earlier.node == f.node) != (later.node == f.node)
 		return f.kind == cutFault && apart && later.ended.After(f.began) && earlier.sent.Before(f.settled)

@@ -101,6 +101,7 @@ func TestRulesAllowOnlyTheirExceptions(t *testing.T) {
 	first, x, open := acked("a", "n1", 0), acked("x", "n1", 1000), tried(unansweredWrite, "x", "n1", 1000)
 	delayed := x
 	delayed.delay = 90 * time.Millisecond
+	cut := []faultRecord{{orderFault{kind: cutFault, node: "n3"}, at(500), at(4000), at(5000)}}
 	for name, tt := range map[string]struct {
 		history []attempt
 		allowX  []orderRule
@@ -110,12 +111,14 @@ func TestRulesAllowOnlyTheirExceptions(t *testing.T) {
 		"concurrent after a delay":            {[]attempt{first, delayed, acked("y", "n2", 1339)}, []orderRule{anyNodeRule, importRule}},
 		"too late despite a delay":            {[]attempt{first, delayed, acked("y", "n2", 1340)}, nil},
 		"at one node":                         {[]attempt{first, x, acked("y", "n1", 1100)}, nil},
-		"no change after an unanswered one":   {[]attempt{first, open, acked("a", "n2", 2000)}, []orderRule{importRule}},
+		"no change after an unanswered one":   {[]attempt{first, open, acked("a", "n2", 2000)}, []orderRule{importRule, conditionalRule}},
 		"a change after an unanswered one":    {[]attempt{first, open, acked("y", "n2", 2000)}, nil},
 		"the old value after an answered one": {[]attempt{first, x, acked("a", "n2", 2000)}, nil},
+		"no change across a cut":              {[]attempt{first, x, acked("a", "n3", 2000)}, []orderRule{conditionalRule}},
+		"a change across a cut":               {[]attempt{first, x, acked("y", "n3", 2000)}, nil},
 	} {
-		for _, rule := range []orderRule{ownerRule, anyNodeRule, importRule, finalRule} {
-			if got := (orderJudge{rule: rule}).verdict(tt.history, "x"); (got == rightValue) != slices.Contains(tt.allowX, rule) {
+		for _, rule := range []orderRule{ownerRule, anyNodeRule, importRule, conditionalRule, finalRule} {
+			if got := (orderJudge{faults: cut, rule: rule}).verdict(tt.history, "x"); (got == rightValue) != slices.Contains(tt.allowX, rule) {
 				t.Errorf("%s: verdict %d under rule %d", name, got, rule)
 			}
 		}
