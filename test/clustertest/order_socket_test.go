@@ -236,6 +236,11 @@ func (w *orderWriter) connect(ctx context.Context) error {
 		return errors.New("hello: " + brief(err))
 	}
 	w.socket.greeted = true
+	// A hello waits for the user's owner. A write that is given up right after it would overlap with the next one.
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < concurrentWithin {
+		w.hangUp()
+		return errors.New("hello: answered too late")
+	}
 	return nil
 }
 
