@@ -57,6 +57,9 @@ var sources = map[string]source{
 			s["firstDay"], s["lastDay"] = day(2), day(3)
 		}
 		m.maybe(s, "note", m.text(presence.MaxNoteRunes, presence.MaxNoteBytes, legalNote))
+		if s["start"] == nil && s["firstDay"] == nil { // it runs, and so hides the work location
+			return s, map[string]string{Timed: "true"}
+		}
 		return s, nil
 	},
 	"call": func(m *maker) (object, map[string]string) {
@@ -84,7 +87,7 @@ const (
 	Location = "location/" // followed by the layer
 	Block    = "block/"    // followed by the blocked user; the value is true or false
 	Hides    = "hides"     // true while the user has chosen to appear offline
-	Timed    = "timed"     // present once the user's location may depend on the time of day
+	Timed    = "timed"     // present once the user's location may depend on the time of day, or on leave
 )
 
 // hides returns the expected value of Hides after a preferred presence is published.
