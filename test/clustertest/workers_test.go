@@ -41,11 +41,14 @@ func TestWorkersOnSeveralMachines(t *testing.T) {
 		t.Logf("%s", out)
 		o, err := loadreport.Read(f.dir + "/" + scenario + ".json")
 		testkit.Must(t, err)
-		sockets := 0
+		sockets, want := 0, o.Population.Devices
+		if scenario == "rooms" {
+			want += o.Population.Tenants // the backends that follow the rooms
+		}
 		for _, m := range o.Members {
 			sockets += int(m.Sockets)
 		}
-		if faults := officeFaults(o.Values, false); len(faults) > 0 || len(o.Members) != 3 || sockets != o.Population.Devices {
+		if faults := officeFaults(o.Values, false); len(faults) > 0 || len(o.Members) != 3 || sockets != want {
 			t.Errorf("%s: %q; members %+v", scenario, faults, o.Members)
 		}
 		for _, w := range workers {
