@@ -197,7 +197,7 @@ func TestAStormSendsFewFrames(t *testing.T) {
 		guests := []*guest{ada}
 		for i := range count {
 			guests = append(guests, connect(t, nodes[i%3], fmt.Sprintf("u%03d", i)).enter("doc"))
-			time.Sleep(10 * time.Second / time.Duration(count))
+			time.Sleep(10 * time.Millisecond)
 		}
 		Wait(time.Second + settle)
 		for _, g := range guests {
