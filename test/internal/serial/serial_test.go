@@ -31,8 +31,11 @@ var (
 	keep    = flag.String("profiles", "", "a directory that keeps the profiles and reports")
 )
 
-// profileTime is shorter than the load or the logins of each scenario, which come as fast as the nodes take them.
-const profileTime = 12 * time.Second
+// Logins come as fast as the nodes take them, so their phase has no fixed length. It is therefore profiled in pieces.
+const (
+	pieceTime = 2 * time.Second
+	maxPieces = 6
+)
 
 // parts names the serial goroutines by the functions in their stacks. The first match counts.
 var parts = []struct {
@@ -60,7 +63,7 @@ func TestSerialShares(t *testing.T) {
 			o, err := report.Read(base + ".json")
 			testkit.Must(t, err)
 			peers := max(len(profiles)-1+min(o.Population.Virtual, 1), 1)
-			shares := sharesOf(t, profiles, peers)
+			shares := sharesOf(t, slices.Concat(profiles...), peers)
 			var row strings.Builder
 			for _, part := range slices.SortedFunc(maps.Keys(shares), func(a, b string) int { return cmp.Compare(shares[b], shares[a]) }) {
 				if shares[part] >= 1 {
@@ -72,20 +75,21 @@ func TestSerialShares(t *testing.T) {
 	}
 }
 
-// profile runs a scenario, and returns the files with its nodes' profiles.
-func profile(t *testing.T, scenario, base string) (files []string) {
+// profile runs a scenario, and returns the files with each node's profiles.
+func profile(t *testing.T, scenario, base string) [][]string {
 	data := t.TempDir()
 	cmd := nodetest.Command(t, "loadtest", "run", scenario, "--data", data, "--report", base)
 	if *program != "" {
 		cmd.Args = append(cmd.Args, "--node", *program)
 	}
 	p, log := nodetest.Background(t, cmd)
-	phase := "load"
+	phase, next := "load", "quiet"
 	if strings.Contains(scenario, "logins") {
-		phase = "connecting"
+		phase, next = "connecting", "load"
 	}
+	begun := func(phase string) bool { return strings.Contains("\n"+log.String(), "\n"+phase+" ") }
 	testkit.Must(t, testkit.Poll(5*time.Minute, func() error {
-		if p.Alive() && !strings.Contains("\n"+log.String(), "\n"+phase+" ") {
+		if p.Alive() && !begun(phase) {
 			return errors.New("the phase has not begun: " + phase)
 		}
 		return nil
@@ -93,6 +97,7 @@ func profile(t *testing.T, scenario, base string) (files []string) {
 	logs, err := filepath.Glob(data + "/node*.log")
 	testkit.Must(t, err)
 	var fetching sync.WaitGroup
+	files := make([][]string, len(logs))
 	for i, name := range logs {
 		text, err := os.ReadFile(name)
 		testkit.Must(t, err)
@@ -100,11 +105,18 @@ func profile(t *testing.T, scenario, base string) (files []string) {
 		if admin == nil {
 			t.Fatalf("%s names no admin listener:\n%s\n%s", name, text, log)
 		}
-		file := fmt.Sprintf("%s-%d.pprof", base, i+1)
-		files = append(files, file)
 		fetching.Go(func() {
-			if err := download(fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", admin[1], profileTime.Seconds()), file); err != nil {
-				t.Error(err)
+			for piece := range maxPieces {
+				file := fmt.Sprintf("%s-%d-%d.pprof", base, i+1, piece+1)
+				err := download(fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", admin[1], pieceTime.Seconds()), file)
+				if piece > 0 && begun(next) { // this piece has outlasted the phase
+					return
+				}
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				files[i] = append(files[i], file)
 			}
 		})
 	}
