@@ -146,6 +146,7 @@ func TestARoomNeedsAGrant(t *testing.T) {
 	enter(bert, `"room":"doc:1"`, "forbidden.*sees.rooms")
 	enter(bert, `"room":"doc:1","grant":"`+granted(1, rooms("doc:1"))+`"`, "another user's")
 	enter(bert, `"room":"doc:1","grant":"`+granted(2, rooms("doc:2"))+`"`, "forbidden")
+	enter(bert, `"room":"doc:1","grant":"`+token(2, claims{})+`"`, "forbidden.*sees.rooms")
 	reader, _ := n.open(token(2, claims{"scp": "Presence.Read", "sees": rooms("doc:1")}), "reader", "")
 	enter(reader, `"room":"doc:1","typing":true`, "forbidden.*set listen")
 	brief := granted(2, rooms("doc:1"), claims{"exp": time.Now().Unix() - 55}) // a node allows for a minute
