@@ -280,14 +280,47 @@ func TestOwnerAnnouncesNoDeviceWhoseGraceHasEnded(t *testing.T) {
 		nodes[0].MustPublish(u, Put(presence.NoteKey, presence.Note{Content: "back soon"}, time.Now().Add(17*time.Second)))
 		phone.Link.Closed()
 		Wait(14 * time.Second)
-		n.Losing(func(_, to string, e *messages.Envelope) bool {
-			return to == "n3" && slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.SessionInquiry" })
-		})
+		loseInquiries(n, "n3")
 		Wait(2 * time.Second)
 		watcher.Wants(u, presence.Busy, presence.ActInACall)
 		watcher.Forget()
 		Wait(5 * time.Second)
 		watcher.NeverSaw(presence.Busy)
 		watcher.Wants(u, presence.Offline, presence.ActOffline)
+	})
+}
+
+// A client that returns during such an inquiry may have the other owner's Offline, so it is not sent the device either.
+func TestReturningWatcherIsSentNoDeviceWhoseGraceHasEnded(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u, viewer := n.UserOn("n1", "u"), n.UserOn("n2", "v")
+		phone, watcher := nodes[1].Connect(u, "phone"), nodes[1].Connect(viewer, "desk")
+		watcher.Add(u)
+		Wait(20 * time.Second)
+		_, offline := watcher.Get(u)
+		watcher.Link.Closed()
+		Wait(actors.EndpointGrace + time.Minute)
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		Wait(time.Second)
+		phone.Link.Closed()
+		Wait(14 * time.Second)
+		loseInquiries(n, "n3")
+		Wait(2 * time.Second)
+
+		back := nodes[1].Device(viewer, "desk")
+		back.Heard = time.Now()
+		_, err := nodes[1].Attach(t.Context(), actors.Attach{Key: back.Key, Have: map[presence.UserID]presence.Version{u: max(offline, 1)}, Conn: back})
+		testkit.Must(t, err)
+		Wait(5 * time.Second)
+		back.NeverSaw(presence.Busy)
+		back.Wants(u, presence.Offline, presence.ActOffline)
+	})
+}
+
+// loseInquiries keeps owners' questions about sessions from a gateway.
+func loseInquiries(n *Network, gateway string) {
+	n.Losing(func(_, to string, e *messages.Envelope) bool {
+		return to == gateway && slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.SessionInquiry" })
 	})
 }
