@@ -230,6 +230,13 @@ test('a person joins, marries, falls ill and leaves; a picture of the manual', a
   await confirm('Save');
   await shows('They cannot sign in');
   expect(await statusOf('mia.new@example.com')).toBe(401);
+
+  await button('Edit…').click();
+  await field('Name').fill('Mia Gone');
+  await field('Mail address').fill('mia.gone@example.com');
+  await confirm('Save');
+  await expect(page.getByRole('heading', { name: 'Mia Gone' })).toBeVisible();
+  expect(await statusOf('mia.gone@example.com')).toBe(401);
 });
 
 test('people who match no entry are added, deactivated or corrected', { tag: '@integration' }, async () => {
