@@ -64,6 +64,16 @@ func (r *record) nextChange(o *offer) presence.Version {
 	return 0
 }
 
+// outdated reports whether the commits in progress will replace the committed state. A watcher may have their result from
+// another owner already, and would then be taken back.
+func (r *record) outdated(now time.Time) bool {
+	if r.pending == nil {
+		return false
+	}
+	state, _ := r.aggregate(now)
+	return state.Visible(r.state)
+}
+
 // sendFirst sends a watcher its first state. That stays below a change that is being stored, even if a policy is newer,
 // because the client may leave before the change and keep the version.
 func (w *watchers) sendFirst(g *gatewayWatchers, one *watcher, o *offer) {
@@ -114,11 +124,14 @@ func (u *user) onRegister(m *messages.Register) {
 // whatever the client has, so it must be neither a guess nor about to be replaced. An Offline that hides a device
 // waits exactly like that of a user without one, or the delay would reveal the device.
 func (u *user) holdsFirst(o *offer) bool {
-	if o.view == presence.Full && o.state.Availability != presence.Offline && u.awaitInquiry(u.owner.Now()) {
+	r, now, full := &u.record, u.owner.Now(), o.view == presence.Full
+	switch {
+	case r.nextChange(o) != 0, full && r.outdated(now):
 		return true
+	case o.state.Availability != presence.Offline:
+		return full && u.awaitInquiry(now)
 	}
-	return u.record.nextChange(o) != 0 || o.state.Availability == presence.Offline &&
-		(o.view == presence.Full && u.sessions.mayAppear(u.owner.Now()) || u.owner.Now().Before(u.owner.GraceEnd(u.record.id.Shard())))
+	return full && u.sessions.mayAppear(now) || now.Before(u.owner.GraceEnd(r.id.Shard()))
 }
 
 // correct answers a watcher that has a state with version have. If that is above this owner's, the owner waits for its
@@ -136,7 +149,7 @@ func (u *user) correct(g *gatewayWatchers, one *watcher, o *offer, have presence
 		w.awaited = max(w.awaited, have)
 		w.owe(have - 1) // the awaited version itself is high enough
 		u.settle(now)
-	case ahead && !masks, full && !same && u.awaitDevices(now) && !r.withheld():
+	case ahead && !masks, full && !same && (u.awaitDevices(now) || r.outdated(now)) && !r.withheld():
 		w.owe(have)
 		u.settle(now)
 	case !same && masks:

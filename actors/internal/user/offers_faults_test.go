@@ -307,3 +307,22 @@ func TestRepetitionLeavesOutANewChange(t *testing.T) {
 		}
 	})
 }
+
+func TestReturningClientWaitsForAChangeBehindAnotherCommit(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		w.MustPublish(Alice, w.Away())
+		Wait(time.Minute)
+		store := Refusing(w, m)
+		store.Hold("commit")
+		for _, p := range []actors.Publish{Block(Carol, true), w.Busy()} {
+			go w.MustPublish(Alice, p)
+			Wait(time.Millisecond)
+		}
+		d := returnWith(w, "s.0.other", 1)
+		Wait(100 * time.Millisecond)
+		store.Release()
+		Wait(time.Second)
+		d.NeverSaw(presence.Away)
+		wantsRead(t, w, d, Alice)
+	})
+}

@@ -243,7 +243,7 @@ func (u *user) awaitInquiry(now time.Time) bool { return u.sessions.contested() 
 // awaitDevices reports whether an announcement should be delayed because this owner may be wrong about the user's devices.
 // A new owner waits for a grace period, so that watchers do not see a false Offline.
 func (u *user) awaitDevices(now time.Time) bool {
-	return u.awaitInquiry(now) || now.Before(u.owner.GraceEnd(u.record.id.Shard())) && (u.sessions.allLeft() || u.record.pending != nil)
+	return u.awaitInquiry(now) || now.Before(u.owner.GraceEnd(u.record.id.Shard())) && u.sessions.allLeft()
 }
 
 // onRecheck applies changes that are due by now, and those of the directory. If m names a tenant, that tenant's policy has changed, so it also

@@ -17,13 +17,14 @@ import (
 type lateCommit struct {
 	*World
 	t       *testing.T
+	disk    *MemoryStore
 	gateway Stranger
 	commit  persistence.Commit
 }
 
 func withLateCommit(t *testing.T, unseen bool, f func(s *lateCommit)) {
 	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
-		s := &lateCommit{World: w, t: t}
+		s := &lateCommit{World: w, t: t, disk: m}
 		p := presence.DefaultPolicy(Home)
 		p.Rules.Unseen, p.Version = unseen, 1
 		w.PutPolicy(p)
@@ -170,4 +171,31 @@ func TestNoCommitIsAwaitedAfterTheClockWasSetBack(t *testing.T) {
 		s.register(Bob, 1, unstored)
 		s.sentAfter(time.Second, presence.Busy)
 	})
+}
+
+// The watcher has another owner's state, and this owner is storing the same. It must not be sent the state before that,
+// even if the change waits behind a commit that changes nothing visible. If the commit fails, that state is true again.
+func TestWatcherIsSentNoStateThatIsBeingReplaced(t *testing.T) {
+	for _, story := range []string{"alone", "behind another", "fails"} {
+		t.Run(story, func(t *testing.T) {
+			withLateCommit(t, false, func(s *lateCommit) {
+				older, store, want := s.MustRead(Alice, Alice).Version-1, Refusing(s.World, s.disk), presence.Busy
+				store.Hold("commit")
+				if story == "behind another" {
+					go s.MustPublish(Alice, Block(Carol, true))
+					Wait(time.Millisecond)
+				}
+				go func() { _, _ = s.Publish(s.t.Context(), Alice, s.Busy()) }() // the watcher shows the result
+				Wait(time.Millisecond)
+				s.register(Bob, 1, older)
+				s.sentAfter(100 * time.Millisecond)
+				if story == "fails" {
+					store.Set("commit", messages.ErrTooFew)
+					want = presence.Away
+				}
+				store.Release()
+				s.sentAfter(5*time.Second, want)
+			})
+		})
+	}
 }
