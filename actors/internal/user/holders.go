@@ -17,8 +17,9 @@ const LoginQueueMemory = 20 * time.Second
 
 // holders is what all users on this node know of the gateway processes that their sessions name.
 type holders struct {
-	env         *env.Env
-	loginsUntil atomic.Int64 // see online.Facts
+	env          *env.Env
+	loginsUntil  atomic.Int64 // see online.Facts
+	mendingUntil atomic.Int64 // until when more gateways are expected back from a partition, by the cluster's clock
 
 	mu     sync.RWMutex
 	byName map[string]*holder
@@ -26,6 +27,8 @@ type holders struct {
 
 type holder struct {
 	sums interest.Sums // over the sessions that are here at the gateway
+
+	dropped atomic.Bool // the gateway was a member, and has not returned
 
 	mu      sync.Mutex
 	gateway online.Gateway
@@ -67,14 +70,24 @@ func (all *holders) hear(name string) {
 	all.of(name).update(func(g *online.Gateway) { g.Hear(now) })
 }
 
+// drop records that a gateway is no longer a member. Its grace begins now, also for users that are loaded later.
+func (all *holders) drop(name string) {
+	all.hear(name)
+	all.of(name).dropped.Store(true)
+}
+
 // review compares the gateways with the members, and returns those that are newly lost. It forgets those whose sessions
 // have long ended.
 func (all *holders) review() (lost []string) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	now := all.now()
+	now, returned, missing := all.now(), false, false
 	for name, h := range all.byName {
 		before, member := h.lost(), all.env.IsMember(name)
+		if member && h.dropped.Swap(false) {
+			returned = true
+		}
+		missing = missing || h.dropped.Load()
 		h.update(func(g *online.Gateway) { g.List(member, now) })
 		if before == 0 && h.lost() != 0 {
 			lost = append(lost, name)
@@ -82,6 +95,9 @@ func (all *holders) review() (lost []string) {
 		if !member && now-h.lost() > online.MaxSilence.Milliseconds() {
 			delete(all.byName, name)
 		}
+	}
+	if returned && missing { // a node finds the other side of a partition one member at a time
+		all.mendingUntil.Store(now + online.AnswerTime.Milliseconds())
 	}
 	return lost
 }

@@ -66,6 +66,7 @@ func (u *user) inquire(now time.Time) time.Time {
 func (u *user) onInquiryDone(q *inquiry) {
 	s, now := &u.sessions, u.owner.Now()
 	var ended []presence.Element
+	again := false
 	contested := s.contested() // the other owner's version has not been outbid yet
 	for _, asked := range q.sessions {
 		for _, a := range asked.answers {
@@ -76,8 +77,10 @@ func (u *user) onInquiryDone(q *inquiry) {
 		switch e := s.of(asked.key); {
 		case e == nil || q.stalls != u.owner.Stalls.Count(): // after a pause of this process, a missing answer proves nothing
 		case online.Ends(*e, s.facts(*e), asked.Inquiry):
-			if heldBack(e) && !asked.reached && now.Sub(time.UnixMilli(e.Expires)) < online.AnswerTime {
-				continue // after a partition, news of a gateway can arrive before it is a member again
+			if s.mayBeUnasked(e, &asked, now) {
+				s.doubt(now)
+				again = true
+				continue
 			}
 			s.end(e, now)
 			ended = append(ended, *e)
@@ -88,10 +91,17 @@ func (u *user) onInquiryDone(q *inquiry) {
 	if len(ended) > 0 {
 		u.commit(&pendingCommit{elements: ended, byTime: true, outbids: contested})
 	}
-	if s.quietTo = 0; s.contested() {
+	if s.quietTo = 0; again || s.contested() {
 		s.quietTo = now.Add(online.RetryTime).UnixMilli()
 	}
 	u.settle(now)
+}
+
+// mayBeUnasked reports whether a partition seems to be ending, so that the device may be at a gateway that is not a member
+// again yet. The signs are the return of another gateway, and late news of the session's own.
+func (s *sessions) mayBeUnasked(e *presence.Element, asked *askedSession, now time.Time) bool {
+	return asked.Began < s.holders.mendingUntil.Load() ||
+		heldBack(e) && !asked.reached && now.Sub(time.UnixMilli(e.Expires)) < online.AnswerTime
 }
 
 // onAnswer applies a gateway's answer about a session. A device that has just left can answer no ping, so the answer itself

@@ -165,7 +165,7 @@ func (o *Owner) onInterestReset(_ string, m *messages.InterestReset, _ func(prot
 // that another node may have served.
 func (o *Owner) MembersChanged(c cluster.Change) {
 	for _, name := range c.Gone {
-		o.holders.hear(name) // its grace begins now, also for users that are loaded later
+		o.holders.drop(name)
 	}
 	o.gateways.forget(c.Gone)
 	o.tellLost(c.Gone, o.holders.review())

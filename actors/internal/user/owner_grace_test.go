@@ -324,3 +324,40 @@ func loseInquiries(n *Network, gateway string) {
 		return to == gateway && slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return r.Type == "rollcall.v1.SessionInquiry" })
 	})
 }
+
+// A node that was cut off finds one of the others before the second, which has the device. The device's deadline at the
+// returning node falls between the two, and the first one's watchers are back already.
+func TestReturningNodeEndsNoSessionBeforeItHasFoundAllGateways(t *testing.T) {
+	for _, second := range []string{"is found", "has died"} {
+		t.Run(second, func(t *testing.T) {
+			InNetwork(t, func(t *testing.T, n *Network) {
+				nodes := n.Start(3)
+				u := n.UserOn("n3", "u")
+				phone, watcher := nodes[1].Connect(u, "phone"), nodes[0].Connect(n.UserOn("n1", "v"), "desk")
+				phone.PublishSession(1, presence.Busy, presence.ActInACall)
+				watcher.Add(u)
+				Wait(20 * time.Second)
+				n.Cut(nodes)
+				Wait(13500 * time.Millisecond)
+				watcher.Forget()
+				n.Losing(nil)
+				nodes[0].Cluster().SetMembers([]topology.Member{nodes[0].Self, nodes[1].Self, nodes[2].Self})
+				nodes[2].Cluster().SetMembers([]topology.Member{nodes[0].Self, nodes[2].Self})
+				Wait(2 * time.Second)
+				if s := nodes[2].MustRead(u, u).State; s.Availability != presence.Busy {
+					t.Errorf("the returning node reads %v", s.Availability)
+				}
+				if second == "has died" {
+					n.KillNode("n2")
+					n.Members("n1", "n3")
+					Wait(20 * time.Second)
+					watcher.Wants(u, presence.Offline, presence.ActOffline)
+					return
+				}
+				n.Mend(nodes)
+				watcher.NeverSaw(presence.Offline)
+				watcher.Wants(u, presence.Busy, presence.ActInACall)
+			})
+		})
+	}
+}
