@@ -343,7 +343,10 @@ func TestReturningNodeEndsNoSessionBeforeItHasFoundAllGateways(t *testing.T) {
 				n.Losing(nil)
 				nodes[0].Cluster().SetMembers([]topology.Member{nodes[0].Self, nodes[1].Self, nodes[2].Self})
 				nodes[2].Cluster().SetMembers([]topology.Member{nodes[0].Self, nodes[2].Self})
-				Wait(2 * time.Second)
+				asked, _ := n.CountSent("SessionInquiry")
+				if Wait(2 * time.Second); asked.Load() > 4 {
+					t.Errorf("the owners have asked %d times in 2 s", asked.Load())
+				}
 				if s := nodes[2].MustRead(u, u).State; s.Availability != presence.Busy {
 					t.Errorf("the returning node reads %v", s.Availability)
 				}
