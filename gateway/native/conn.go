@@ -102,7 +102,7 @@ var (
 	_, _ interface{ RoundTrip(done func()) } = (*stream)(nil), (*events)(nil)
 	_    interface{ OneWay() }               = (*events)(nil)
 
-	_ interface{ HeardBefore(time.Time) time.Time } = (*stream)(nil)
+	_ interface{ Proof(time.Time) time.Time } = (*stream)(nil)
 )
 
 // RoundTrip is an optional method of actors.Conn.

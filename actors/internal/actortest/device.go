@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/internal/base/online"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -50,7 +51,7 @@ type Device struct {
 	hints       []actors.Hint
 	pings       int
 	Heard       time.Time
-	heardBefore time.Time // the sign of life before the last call of Speak
+	signs       online.Signs // since the Unix epoch
 }
 
 func (w *World) Device(u presence.UserID, id string) *Device {
@@ -70,7 +71,8 @@ func (w *World) Connect(u presence.UserID, id string) *Device {
 func (d *Device) Attach(session string, ack uint64) {
 	d.t.Helper()
 	d.Mu.Lock()
-	d.Closed, d.Heard = 0, d.w.Clock.Now()
+	d.Closed = 0
+	d.hear()
 	d.Mu.Unlock()
 	l, err := d.w.Attach(context.Background(), actors.Attach{Key: d.Key, Device: presence.Web, Session: session, Ack: ack, Conn: d})
 	if err != nil {
@@ -107,7 +109,7 @@ func (d *Device) SendBatch(seq uint64, updates []*actors.Update) {
 	if d.Deaf {
 		return
 	}
-	d.Heard = d.w.Clock.Now()
+	d.hear()
 	if !d.receiver.Batch(seq, d.Heard) {
 		d.acknowledge()
 		return
@@ -153,7 +155,7 @@ func (d *Device) Ping() {
 	defer d.Mu.Unlock()
 	d.pings++
 	if !d.Deaf {
-		d.Heard = d.w.Clock.Now()
+		d.hear()
 	}
 }
 
@@ -177,17 +179,21 @@ func (d *Device) Pinged() int {
 func (d *Device) Speak() {
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
-	d.heardBefore, d.Heard = d.Heard, d.w.Clock.Now()
+	d.hear()
 }
 
-// HeardBefore returns the sign of life before the last call of Speak, if that is old enough.
-func (d *Device) HeardBefore(limit time.Time) time.Time {
-	d.Mu.Lock()
-	defer d.Mu.Unlock()
-	if d.heardBefore.After(limit) {
-		return time.Time{}
+// hear records a sign of life. The caller holds d.Mu.
+func (d *Device) hear() {
+	d.Heard = d.w.Clock.Now()
+	d.signs.Note(time.Duration(d.Heard.UnixNano()))
+}
+
+// Proof is an optional method of actors.Conn.
+func (d *Device) Proof(now time.Time) time.Time {
+	if at := d.signs.Proof(time.Duration(now.UnixNano())); at != 0 {
+		return time.Unix(0, int64(at))
 	}
-	return d.heardBefore
+	return time.Time{}
 }
 
 func (d *Device) LastHeard() time.Time {

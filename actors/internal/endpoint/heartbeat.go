@@ -86,18 +86,17 @@ func (c *connection) clusterTime(sign, now time.Time) int64 {
 	return gw.Latest(now).Add(sign.Sub(now)).UnixMilli()
 }
 
-// proof returns a time at which the connected device was certainly there, as clusterTime does. A very recent frame proves
-// nothing, because a partition that has just ended may have held it up.
+// proof returns a time at which the connected device was certainly there, as clusterTime does. A very recent frame counts
+// only if the connection can tell that no partition has held it up.
 func (c *connection) proof(now time.Time) int64 {
 	if c.conn == nil {
 		return 0
 	}
-	limit := now.Add(-online.AnswerTime)
-	if sign := c.conn.LastHeard(); !sign.After(limit) {
+	if sign := c.conn.LastHeard(); now.Sub(sign) >= online.AnswerTime {
 		return c.clusterTime(sign, now)
 	}
-	if conn, ok := c.conn.(interface{ HeardBefore(time.Time) time.Time }); ok {
-		return c.clusterTime(conn.HeardBefore(limit), now)
+	if conn, ok := c.conn.(interface{ Proof(time.Time) time.Time }); ok {
+		return c.clusterTime(conn.Proof(now), now)
 	}
 	return 0
 }

@@ -18,7 +18,7 @@ import (
 //
 // A Conn may have further methods. RoundTrip(done func()) calls done, in any goroutine, once the client has shown that it
 // has not left the connection. OneWay() marks a connection whose client cannot ping, and is therefore always pinged.
-// HeardBefore(limit time.Time) time.Time returns a sign of life from before a recent limit, or the zero time.
+// Proof(now time.Time) time.Time returns the last sign of life that no partition can have held up, or the zero time.
 type Conn interface {
 	// Welcome queues the answer to the hello. It is called once, before any other method of this interface.
 	Welcome(a Attached)

@@ -397,3 +397,34 @@ func TestDeviceThatLeavesAsAPartitionEndsGetsItsGrace(t *testing.T) {
 		})
 	}
 }
+
+// With the shortest grace, the only ping that an SDK sends after the other side's grace began may be its very last frame.
+func TestShortestGraceIsKeptAfterAPartition(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		s := held{Network: n, nodes: n.Start(3), user: n.OwnedBy([]string{"n1", "n2", "n3"}, []string{"n1", "n2"})}
+		p := presence.DefaultPolicy(Home)
+		p.Grace = 5 * time.Second
+		_, err := s.nodes[1].SetPolicy(t.Context(), p)
+		testkit.Must(t, err)
+		s.device, s.watcher = s.nodes[0].Connect(s.user, "desk"), s.nodes[1].Connect(Bob, "desk")
+		s.device.PublishSession(1, presence.Busy, presence.ActInACall)
+		s.watcher.Add(s.user)
+		s.nodes[2].Connect(Carol, "desk").Add(s.user)
+		for range 2 {
+			Wait(5 * time.Second)
+			s.device.Speak()
+		}
+		Wait(200 * time.Millisecond)
+		n.Cut(s.nodes)
+		Wait(3800 * time.Millisecond) // Cut has waited a second
+		s.device.Speak()
+		Wait(2 * time.Second)
+		s.lose("Publish")
+		s.device.Link.Closed()
+		n.Members("n1", "n2", "n3")
+		Wait(4500 * time.Millisecond)
+		s.watcher.NeverSaw(presence.Offline)
+		Wait(4 * time.Second)
+		s.watcher.Wants(s.user, presence.Offline, presence.ActOffline)
+	})
+}
