@@ -3,6 +3,7 @@ package user_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -363,4 +364,53 @@ func TestReturningNodeEndsNoSessionBeforeItHasFoundAllGateways(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReturningNodeThatFindsAllGatewaysAtOnceDelaysNoOffline(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.UserOn("n3", "u")
+		phone, watcher := nodes[2].Connect(u, "phone"), nodes[2].Connect(n.UserOn("n3", "v"), "desk")
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		watcher.Add(u)
+		Wait(20 * time.Second)
+		phone.Link.Closed()
+		n.Cut(nodes)
+		Wait(13500 * time.Millisecond)
+		n.Losing(nil)
+		n.Members("n1", "n2", "n3")
+		Wait(2500 * time.Millisecond)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
+	})
+}
+
+// No statement of the departure has arrived, so the session has no deadline that would make its owner ask again.
+func TestUnknownSessionEndsOnceTheOwnerStopsExpectingGateways(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(4)
+		u := n.UserOn("n2", "u")
+		phone, watcher := nodes[0].Connect(u, "phone"), nodes[1].Connect(n.UserOn("n2", "v"), "desk")
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		watcher.Add(u)
+		Wait(20 * time.Second)
+		n.Losing(func(from, _ string, _ *messages.Envelope) bool { return from == "n1" })
+		phone.Link.Closed()
+		Wait(2 * actors.EndpointGrace)
+		n.KillNode("n4")
+		nodes[1].Cluster().SetMembers([]topology.Member{nodes[0].Self, nodes[1].Self})
+		Wait(10 * time.Second)
+		watcher.Wants(u, presence.Busy, presence.ActInACall)
+		n.Losing(nil)
+		three := []topology.Member{nodes[0].Self, nodes[1].Self, nodes[2].Self}
+		nodes[0].Cluster().SetMembers(three) // its checksum makes the owner ask just after n3 has returned there
+		Wait(1500 * time.Millisecond)
+		nodes[1].Cluster().SetMembers(three)
+		Wait(2800 * time.Millisecond)
+		watcher.Wants(u, presence.Busy, presence.ActInACall)
+		n.Losing(func(_, _ string, e *messages.Envelope) bool { // later checksums would make it ask too
+			return slices.ContainsFunc(e.Routed, func(r *messages.Routed) bool { return strings.HasPrefix(r.Type, "rollcall.v1.Interest") })
+		})
+		Wait(2 * time.Second)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
+	})
 }
