@@ -191,7 +191,7 @@ func (u *user) onStatement(ctx actor.Context, m *write.Message, w waiter, now ti
 // refute ends the contest of a session if its device was heard late enough. node is that in the session's stamp, or 0 if
 // it is unknown. It returns the commit that this needs, or nil.
 func (s *sessions) refute(e *presence.Element, heard int64, node uint64) *pendingCommit {
-	restored, ok := online.Refute(*e, s.facts(*e), s.guessed, heard, cmp.Or(node, s.record.env.Seed))
+	restored, ok := online.Refute(*e, s.facts(*e), s.guessed, heard, s.holders.now(), cmp.Or(node, s.record.env.Seed))
 	if !ok {
 		return nil
 	}

@@ -134,13 +134,18 @@ func EndedByOwner(e presence.Element) bool {
 // stored copy. Only Refute or a new write makes it an ordinary session again.
 func Contested(e presence.Element) bool { return e.Value != nil && e.Stamp.Node == guess }
 
-// Refute makes a contested session an ordinary one, if its device was heard after the other owner had begun its grace.
-// ended is when that owner ended it, and node goes into the new stamp.
-func Refute(e presence.Element, f Facts, ended, heard int64, node uint64) (_ presence.Element, refuted bool) {
-	if refuted = Contested(e) && ended != 0 && disproves(heard, ended, f); refuted {
-		e.Stamp = presence.Stamp{Version: e.Stamp.Version + 1, Node: node}
+// Refute makes a contested session an ordinary one, if its device was heard after the other owner had begun its grace, and
+// its own grace has not ended by now. ended is when that owner ended it, and node goes into the new stamp.
+func Refute(e presence.Element, f Facts, ended, heard, now int64, node uint64) (_ presence.Element, refuted bool) {
+	if !Contested(e) || ended == 0 || !disproves(heard, ended, f) {
+		return e, false
 	}
-	return e, refuted
+	restored := e
+	restored.Stamp = presence.Stamp{Version: e.Stamp.Version + 1, Node: node}
+	if deadline := Deadline(restored, f); deadline != 0 && deadline <= now {
+		return e, false
+	}
+	return restored, true
 }
 
 // Confirms reports whether the departure in e shows that another owner was right to end an earlier copy of the session.

@@ -42,6 +42,17 @@ func TestGatewayThatWasLostLaterOutlastsAGuess(t *testing.T) {
 	}
 }
 
+func TestGuessIsRefutedOnlyWhileTheGraceLasts(t *testing.T) {
+	left := session(presence.Statement{Gateway: "A", Until: 115_000})
+	contested, _ := Merge(left, End(left, 1), time.Minute)
+	for now, want := range map[int64]bool{114_000: true, 115_000: false} {
+		e, got := Refute(contested, Facts{Grace: 15 * time.Second}, 110_000, 99_000, now, 1)
+		if got != want || Contested(e) == want {
+			t.Errorf("at %d: refuted is %t, and contested %t", now, got, Contested(e))
+		}
+	}
+}
+
 func TestSignOutIsNotContested(t *testing.T) {
 	bye := presence.Element{Key: modelKey, Stamp: presence.Stamp{Version: 6, Node: 1}, Expires: 85_000}
 	if got, _ := Merge(session(presence.Statement{Gateway: "A"}), bye, time.Minute); got != bye {
