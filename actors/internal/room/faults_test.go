@@ -249,6 +249,31 @@ func TestMembersWhoSwapGatewaysUnseenDoNotLeave(t *testing.T) {
 	})
 }
 
+// The viewer's gateway has a gap in the list to which a member moves, and hears of the old entry's end before that is repaired.
+func TestAMemberWhoMovesToAListWithAGapDoesNotLeave(t *testing.T) {
+	inCluster(t, func(t *testing.T, n *Network, nodes []*PeerNode) {
+		name := roomOf(nodes[1])
+		ada, bob, cy := connect(t, nodes[0], "ada").enter(name), connect(t, nodes[1], "bob").enter(name), connect(t, nodes[2], "cy").enter(name)
+		Wait(time.Second)
+		n.Losing(func(_, to string, e *messages.Envelope) bool {
+			return to == nodes[0].ID && len(e.Routed) > 0 && strings.HasSuffix(e.Routed[0].Type, "RoomNews")
+		})
+		cy.set("unseen")
+		Wait(settle)
+		n.Losing(func(from, _ string, e *messages.Envelope) bool {
+			return from == nodes[0].ID && len(e.Routed) > 0 && strings.HasSuffix(e.Routed[0].Type, "RoomList")
+		})
+		connect(t, nodes[2], "bob").enter(name)
+		Wait(settle)
+		bob.leave()
+		Wait(settle)
+		n.Losing(nil)
+		Wait(4 * time.Second)
+		ada.sees("ada bob cy=unseen")
+		ada.sawLeave()
+	})
+}
+
 // The room's node is gone, and one gateway keeps it as a member for longer, because it has seen it fail before.
 func TestAGatewayThatHasNotFoundTheNewActorKeepsItsMembers(t *testing.T) {
 	inCluster(t, func(t *testing.T, n *Network, nodes []*PeerNode) {

@@ -121,8 +121,8 @@ func (r *room) syncDue(now time.Time) bool { return !r.synced && !now.Before(r.s
 // onNews handles a message of the room's actor.
 func (r *room) onNews(m *messages.RoomNews, now time.Time) {
 	switch {
-	case m.List != nil && m.List.Base == 0 && !r.synced:
-		// A member whom the list lacks may have moved to a gateway whose list is still to come.
+	case m.List != nil && !r.synced:
+		// A member whom the list no longer has may have moved to a gateway whose list is still to come.
 		if len(r.missing) == 0 {
 			r.missingAt = now
 		}
