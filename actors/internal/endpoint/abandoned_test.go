@@ -272,6 +272,18 @@ func TestReturningClientGetsNoOfflineWhileASessionIsHeldBack(t *testing.T) {
 		if state, v := d.Get(u); v != 0 {
 			t.Errorf("the returning client has %v before the gateway has answered", state.Availability)
 		}
+		OwnerOf(s.nodes[1].System).Merged(persistence.Commit{User: u, Elements: []presence.Element{{
+			Key: presence.NoteKey, Stamp: presence.Stamp{Version: new(presence.Clock).Next(time.Now())}, Value: presence.Note{Content: "merged"},
+		}}})
+		Wait(time.Second)
+		if state, v := d.Get(u); v != 0 {
+			t.Errorf("a merged note has given the returning client %v", state.Availability)
+		}
+		s.Losing(nil)
+		Wait(5 * time.Second)
+		if state, _ := d.Get(u); state.Note.Content != "merged" {
+			t.Errorf("after the answer, the returning client has %+v", state)
+		}
 	})
 }
 

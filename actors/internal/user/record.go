@@ -352,7 +352,7 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 		u.owner.Metrics.Visible.Inc()
 		// This owner's own changes wait for an inquiry and for a deferred announcement, unless they hide the user.
 		own := f.cause.received == 0 && len(f.choices) == 0 && !r.withheld() && !r.gone
-		if own && u.mayHaveLeft(u.owner.Now()) {
+		if own && u.mayBeWrong(u.owner.Now()) {
 			u.watchers.owe(numbering.Lowest)
 		}
 		if !own || u.watchers.deferred == 0 {

@@ -237,6 +237,11 @@ func (u *user) mayHaveLeft(now time.Time) bool {
 	return u.record.state.Availability != presence.Offline && u.sessions.overdue(now)
 }
 
+// mayBeWrong reports whether the gateways' answers may turn the committed state from online to Offline, or the reverse.
+func (u *user) mayBeWrong(now time.Time) bool {
+	return u.mayHaveLeft(now) || u.record.state.Availability == presence.Offline && u.sessions.mayAppear(now)
+}
+
 // awaitInquiry reports whether another owner may show the user differently, until the gateways have answered this one.
 func (u *user) awaitInquiry(now time.Time) bool { return u.sessions.contested() || u.mayHaveLeft(now) }
 
