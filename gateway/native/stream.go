@@ -56,7 +56,8 @@ type stream struct {
 	ownOnly  bool // the hello had a personal key, so the connection may publish but gets nobody's presence
 	names    userNames
 	lease    lease
-	signs    online.Signs // since API.began
+	signsMu  sync.Mutex
+	signs    online.Signs // since API.began; guarded by signsMu
 	welcomed atomic.Bool
 	dated    atomic.Bool  // the client sends sentAt, so answers must include the cluster's time
 	warning  atomic.Int64 // nanoseconds until the token expires, for a pending warning; 0 if none is pending
@@ -126,7 +127,7 @@ const controlHeader = 6
 // onControl counts a WebSocket ping or pong. An error ends the connection.
 func (s *stream) onControl(size int) error {
 	now := s.api.front.Now()
-	s.signs.Note(now.Sub(s.api.began))
+	s.noteSign(now)
 	s.meter.Add(usage.Bytes, controlHeader+size)
 	return s.limits.admitControl(now)
 }
@@ -137,7 +138,7 @@ var received = sync.Pool{New: func() any { return new(frame) }}
 // onMessage handles one frame. An error ends the connection.
 func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 	now := s.api.front.Now()
-	s.signs.Note(now.Sub(s.api.began))
+	s.noteSign(now)
 	s.meter.Add(usage.Bytes, len(payload))
 	f := received.Get().(*frame)
 	defer received.Put(f)

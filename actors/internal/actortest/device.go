@@ -190,6 +190,8 @@ func (d *Device) hear() {
 
 // Proof is an optional method of actors.Conn.
 func (d *Device) Proof(now time.Time) time.Time {
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
 	if at := d.signs.Proof(time.Duration(now.UnixNano())); at != 0 {
 		return time.Unix(0, int64(at))
 	}
