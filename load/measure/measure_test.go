@@ -229,6 +229,23 @@ func TestMetricNamesMatchObjectives(t *testing.T) {
 	}
 }
 
+func TestShowsNewestNeedsTheLastAnswerAndTheState(t *testing.T) {
+	t.Parallel()
+	l := NewLedger(1, t0)
+	away, busy := StateOf([]byte("Away"), []byte("Away")), StateOf([]byte("Busy"), []byte("Busy"))
+	l.Begin(0, due(0, population.Busy))
+	l.Answered(0, 20)
+	l.Observe(0, 31, away)
+	l.Observe(0, 32, busy)
+	l.Note(0, 32)
+	if !l.ShowsNewest(0, 20, busy) || l.ShowsNewest(0, 10, busy) || l.ShowsNewest(0, 31, away) {
+		t.Error("only the watcher with the answered version and the newest state is up to date")
+	}
+	if l.Note(0, 40); l.ShowsNewest(0, 20, busy) {
+		t.Error("the state of the newest version is unknown")
+	}
+}
+
 func TestAVersionWithoutAVisibleChangeIsNotRequired(t *testing.T) {
 	t.Parallel()
 	l := NewLedger(1, t0)

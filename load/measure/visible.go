@@ -53,6 +53,16 @@ func (l *Ledger) Required(user int32) uint64 {
 	return u.required()
 }
 
+// ShowsNewest reports whether a watcher with the given version and state has the user's last answered publish and shows
+// the newest state. Such a watcher lacks nothing even below Required: after a fault, a gateway may send one other watcher
+// an old state and then the current one, both under raised versions.
+func (l *Ledger) ShowsNewest(user int32, version uint64, s State) bool {
+	u := &l.users[user]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return version >= u.answered() && u.visible.version >= u.newest && s == u.visible.state
+}
+
 // required is Required with u.mu held.
 func (u *publisher) required() uint64 {
 	if u.visible.version < u.newest {

@@ -43,9 +43,10 @@ func (r *Run) lost() int {
 	for d := range r.clients {
 		c := &r.clients[d]
 		c.mu.Lock()
-		have := c.versions()
+		have, shown := c.versions(), r.states[c.at:]
 		for i, u := range c.list() {
-			if c.slow == prompt && c.stage != absent && (c.stage != ready || have[i]&^seenBit < newest[u]) {
+			has := have[i] &^ seenBit
+			if c.slow == prompt && c.stage != absent && (c.stage != ready || has < newest[u] && !r.ledger.ShowsNewest(u, has, shown[i])) {
 				n++
 			}
 		}

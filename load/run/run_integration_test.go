@@ -11,6 +11,26 @@ import (
 	"rollcall/messages"
 )
 
+// After a fault, a gateway may send a watcher an old state and then the current one, both under raised versions.
+func TestRaisedVersionsOfOneWatcherAreNoLossForTheOthers(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	n := newFake(t)
+	n.faulty = func(i int, it *messages.PresenceItem) []*messages.PresenceItem {
+		if i%7 != 0 {
+			return []*messages.PresenceItem{it}
+		}
+		return []*messages.PresenceItem{
+			{User: it.User, Version: it.Version + 1, Availability: "PresenceUnknown"},
+			{User: it.User, Version: it.Version + 2, Availability: it.Availability},
+		}
+	}
+	o, err := play(t, n, func(s *scenario.Scenario) { s.Settle = 3 * time.Second })
+	if err != nil || o.Values["lost"] != 0 {
+		t.Errorf("lost %g, %v", o.Values["lost"], err)
+	}
+}
+
 // Each kind of misbehaviour of a node is detected and counted under its own name.
 func TestFaultsAreFound(t *testing.T) {
 	testkit.Slow(t)
