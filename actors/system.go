@@ -162,6 +162,7 @@ func (s *System) newNode(c Config) *cluster.Node {
 		Hooks: cluster.Hooks{
 			Notify:  func(n *messages.Notify) { s.gateway.Deliverer.OnNotify(n) },
 			Control: s.onUnhandled, Changed: s.onMembersChanged, Reregister: s.onLoss,
+			Silent:  func(id string) { s.owner.NoteSilent(id) },
 			Handoff: handoff.Mover{Env: s.env}.Run, PaceHandoff: s.BackgroundGate(minHandoffRate).Wait,
 		},
 	})

@@ -93,6 +93,8 @@ type Hooks struct {
 	Control func(from string, msg proto.Message, reply func(proto.Message))
 	// Changed is called for every new shard table, never concurrently.
 	Changed func(Change)
+	// Silent is called with the ID of a member that has stopped answering. It must not block.
+	Silent func(id string)
 	// Reregister is called with the shards whose users may have lost the registrations of this gateway's endpoints,
 	// because messages to their owner were lost or another node serves them now.
 	Reregister func(shards shard.Set)

@@ -133,6 +133,9 @@ func (n *Node) Suspect(id string, suspected bool) {
 		m.history.Fail(now)
 		n.Wheel.Stop(&m.holdDown)
 		s.add(id)
+		if n.hooks.Silent != nil {
+			n.hooks.Silent(id)
+		}
 	case m.history.Flaps(now) && !n.shards.leaving():
 		m.heldUntil = now.Add(holdDownTime)
 		n.Wheel.Schedule(&m.holdDown, now.Add(probeEvery))

@@ -2477,18 +2477,19 @@ func (x *HandoffState) GetState() uint32 {
 
 // Adopt transfers one user to the shard's new owner, which merges the record with its own copy.
 type Adopt struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Elements      []*Element             `protobuf:"bytes,1,rep,name=elements,proto3" json:"elements,omitempty"` // the elements of the whole record
-	State         *State                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
-	Version       uint64                 `protobuf:"fixed64,3,opt,name=version,proto3" json:"version,omitempty"`
-	Told          uint64                 `protobuf:"fixed64,4,opt,name=told,proto3" json:"told,omitempty"` // the newest version that was sent to watchers but is not stored; not used since protocol 11
-	Hosts         []*Host                `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
-	Registrations []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"`                                                                                               // all watchers, sent in the last part; if empty, they register again themselves
-	LostGateways  map[string]int64       `protobuf:"bytes,20,rep,name=lost_gateways,json=lostGateways,proto3" json:"lost_gateways,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // when the sessions' gateways were lost, in Unix ms of the cluster's clock
-	Endings       []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"`                                                                                                         // the devices that are absent, but whose sessions have not ended yet
-	Reported      map[string]int64       `protobuf:"bytes,211,rep,name=reported,proto3" json:"reported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                            // by key, the last reported activity of sessions whose last_active is assumed; Unix ms
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Elements       []*Element             `protobuf:"bytes,1,rep,name=elements,proto3" json:"elements,omitempty"` // the elements of the whole record
+	State          *State                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	Version        uint64                 `protobuf:"fixed64,3,opt,name=version,proto3" json:"version,omitempty"`
+	Told           uint64                 `protobuf:"fixed64,4,opt,name=told,proto3" json:"told,omitempty"` // the newest version that was sent to watchers but is not stored; not used since protocol 11
+	Hosts          []*Host                `protobuf:"bytes,5,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	Registrations  []*Register            `protobuf:"bytes,6,rep,name=registrations,proto3" json:"registrations,omitempty"`                                                                                                     // all watchers, sent in the last part; if empty, they register again themselves
+	LostGateways   map[string]int64       `protobuf:"bytes,20,rep,name=lost_gateways,json=lostGateways,proto3" json:"lost_gateways,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`       // when the sessions' gateways were lost, in Unix ms of the cluster's clock
+	SilentGateways map[string]int64       `protobuf:"bytes,21,rep,name=silent_gateways,json=silentGateways,proto3" json:"silent_gateways,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // when those gateways stopped answering, likewise; 0 if unknown
+	Endings        []*Ending              `protobuf:"bytes,210,rep,name=endings,proto3" json:"endings,omitempty"`                                                                                                               // the devices that are absent, but whose sessions have not ended yet
+	Reported       map[string]int64       `protobuf:"bytes,211,rep,name=reported,proto3" json:"reported,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                                  // by key, the last reported activity of sessions whose last_active is assumed; Unix ms
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Adopt) Reset() {
@@ -2566,6 +2567,13 @@ func (x *Adopt) GetRegistrations() []*Register {
 func (x *Adopt) GetLostGateways() map[string]int64 {
 	if x != nil {
 		return x.LostGateways
+	}
+	return nil
+}
+
+func (x *Adopt) GetSilentGateways() map[string]int64 {
+	if x != nil {
+		return x.SilentGateways
 	}
 	return nil
 }
@@ -4098,7 +4106,7 @@ const file_node_proto_rawDesc = "" +
 	"\vlogins_wait\x18\x01 \x01(\bR\n" +
 	"loginsWait\"$\n" +
 	"\fHandoffState\x12\x14\n" +
-	"\x05state\x18\x01 \x01(\rR\x05state\"\xaf\x04\n" +
+	"\x05state\x18\x01 \x01(\rR\x05state\"\xc3\x05\n" +
 	"\x05Adopt\x120\n" +
 	"\belements\x18\x01 \x03(\v2\x14.rollcall.v1.ElementR\belements\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
@@ -4106,10 +4114,14 @@ const file_node_proto_rawDesc = "" +
 	"\x04told\x18\x04 \x01(\x06R\x04told\x12'\n" +
 	"\x05hosts\x18\x05 \x03(\v2\x11.rollcall.v1.HostR\x05hosts\x12;\n" +
 	"\rregistrations\x18\x06 \x03(\v2\x15.rollcall.v1.RegisterR\rregistrations\x12I\n" +
-	"\rlost_gateways\x18\x14 \x03(\v2$.rollcall.v1.Adopt.LostGatewaysEntryR\flostGateways\x12.\n" +
+	"\rlost_gateways\x18\x14 \x03(\v2$.rollcall.v1.Adopt.LostGatewaysEntryR\flostGateways\x12O\n" +
+	"\x0fsilent_gateways\x18\x15 \x03(\v2&.rollcall.v1.Adopt.SilentGatewaysEntryR\x0esilentGateways\x12.\n" +
 	"\aendings\x18\xd2\x01 \x03(\v2\x13.rollcall.v1.EndingR\aendings\x12=\n" +
 	"\breported\x18\xd3\x01 \x03(\v2 .rollcall.v1.Adopt.ReportedEntryR\breported\x1a?\n" +
 	"\x11LostGatewaysEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aA\n" +
+	"\x13SilentGatewaysEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a;\n" +
 	"\rReportedEntry\x12\x10\n" +
@@ -4229,7 +4241,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_node_proto_goTypes = []any{
 	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
 	(*Status)(nil),              // 1: rollcall.v1.Status
@@ -4287,83 +4299,85 @@ var file_node_proto_goTypes = []any{
 	(*RenewInFull)(nil),         // 53: rollcall.v1.RenewInFull
 	(*Superseded)(nil),          // 54: rollcall.v1.Superseded
 	nil,                         // 55: rollcall.v1.Adopt.LostGatewaysEntry
-	nil,                         // 56: rollcall.v1.Adopt.ReportedEntry
-	(*Element)(nil),             // 57: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 58: rollcall.v1.WriteStamp
-	(*Statement)(nil),           // 59: rollcall.v1.Statement
-	(*State)(nil),               // 60: rollcall.v1.State
-	(*User)(nil),                // 61: rollcall.v1.User
-	(*UserRun)(nil),             // 62: rollcall.v1.UserRun
-	(*Policy)(nil),              // 63: rollcall.v1.Policy
-	(*Ending)(nil),              // 64: rollcall.v1.Ending
+	nil,                         // 56: rollcall.v1.Adopt.SilentGatewaysEntry
+	nil,                         // 57: rollcall.v1.Adopt.ReportedEntry
+	(*Element)(nil),             // 58: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 59: rollcall.v1.WriteStamp
+	(*Statement)(nil),           // 60: rollcall.v1.Statement
+	(*State)(nil),               // 61: rollcall.v1.State
+	(*User)(nil),                // 62: rollcall.v1.User
+	(*UserRun)(nil),             // 63: rollcall.v1.UserRun
+	(*Policy)(nil),              // 64: rollcall.v1.Policy
+	(*Ending)(nil),              // 65: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
-	57, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	58, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	58, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
-	59, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
+	59, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	60, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
 	1,  // 4: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	60, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	57, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
-	61, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	61, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	58, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
+	62, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
 	1,  // 8: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	61, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	60, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	62, // 11: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	62, // 12: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	58, // 13: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	62, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	61, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	63, // 11: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	63, // 12: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	59, // 13: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 14: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	62, // 15: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	62, // 16: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	57, // 17: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	58, // 18: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	58, // 19: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	63, // 15: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	63, // 16: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	58, // 17: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	59, // 18: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	59, // 19: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 20: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	57, // 21: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	61, // 22: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	61, // 23: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	61, // 24: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	58, // 21: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	62, // 22: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	62, // 23: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	62, // 24: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
 	16, // 25: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	61, // 26: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	62, // 26: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
 	1,  // 27: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	62, // 28: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	63, // 29: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	58, // 30: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	63, // 28: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	64, // 29: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	59, // 30: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 31: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	63, // 32: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	61, // 33: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	64, // 32: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	62, // 33: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
 	24, // 34: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
 	23, // 35: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
 	24, // 36: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	57, // 37: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	60, // 38: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	58, // 37: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	61, // 38: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
 	34, // 39: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
 	14, // 40: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
 	55, // 41: rollcall.v1.Adopt.lost_gateways:type_name -> rollcall.v1.Adopt.LostGatewaysEntry
-	64, // 42: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
-	56, // 43: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
-	1,  // 44: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	63, // 45: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
-	1,  // 46: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
-	61, // 47: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	62, // 48: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	62, // 49: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	58, // 50: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 51: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	61, // 52: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	61, // 53: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
-	3,  // 54: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	61, // 55: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
-	0,  // 56: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	52, // 57: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
-	61, // 58: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
-	61, // 59: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
-	61, // 60: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	56, // 42: rollcall.v1.Adopt.silent_gateways:type_name -> rollcall.v1.Adopt.SilentGatewaysEntry
+	65, // 43: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	57, // 44: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
+	1,  // 45: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	64, // 46: rollcall.v1.Policies.policies:type_name -> rollcall.v1.Policy
+	1,  // 47: rollcall.v1.PoliciesStored.error:type_name -> rollcall.v1.Status
+	62, // 48: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	63, // 49: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	63, // 50: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	59, // 51: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 52: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	62, // 53: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	62, // 54: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 55: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	62, // 56: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 57: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	52, // 58: rollcall.v1.Renewals.renewals:type_name -> rollcall.v1.Renewal
+	62, // 59: rollcall.v1.Renewal.user:type_name -> rollcall.v1.User
+	62, // 60: rollcall.v1.RenewInFull.user:type_name -> rollcall.v1.User
+	62, // 61: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -4378,7 +4392,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -326,6 +326,25 @@ func TestLateNewsWaitsForAGatewayThatMayBeReturning(t *testing.T) {
 	})
 }
 
+// The gateway's grace has not ended when such a publish arrives. Once it is back, it does not know the device.
+func TestLateNewsIsNotShownBeforeItsGatewayReturns(t *testing.T) {
+	whileHeld(t, peerversion.Statements, func(t *testing.T, s held) {
+		late := s.nextPublish()
+		s.device.PublishSession(2, presence.Away, presence.ActAway)
+		s.Losing(func(from, to string, _ *messages.Envelope) bool { return from == "n1" || to == "n1" })
+		s.Members("n2", "n3")
+		Wait(defaultGrace - 5*time.Second)
+		other := s.UserOn("n2", "other")
+		s.watcher.Add(other)
+		s.watcher.Wants(other, presence.Offline, presence.ActOffline)
+		testkit.Must(t, s.nodes[2].Cluster().Tell(cluster.User(other), late.Load()))
+		Wait(online.RetryTime / 2)
+		s.watcher.Wants(other, presence.Offline, presence.ActOffline)
+		s.Mend(s.nodes)
+		s.watcher.Wants(other, presence.Offline, presence.ActOffline)
+	})
+}
+
 func TestDevicesStayOnlineWhileOthersKeepReturningAfterARestart(t *testing.T) {
 	for gap, want := range map[time.Duration]presence.Availability{time.Second / 4: presence.Busy, 2 * time.Second: presence.Offline} {
 		Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {

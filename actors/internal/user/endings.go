@@ -71,11 +71,11 @@ func (s *sessions) handOver(m *messages.Adopt, now time.Time) {
 		if end := s.ending(*e, now); end != nil {
 			m.Endings = append(m.Endings, end)
 		}
-		if lost := s.facts(*e).GatewayLost; lost != 0 {
+		if f, name := s.facts(*e), online.StatementOf(*e).Gateway; f.GatewayLost != 0 {
 			if m.LostGateways == nil {
-				m.LostGateways = map[string]int64{}
+				m.LostGateways, m.SilentGateways = map[string]int64{}, map[string]int64{}
 			}
-			m.LostGateways[online.StatementOf(*e).Gateway] = lost
+			m.LostGateways[name], m.SilentGateways[name] = f.GatewayLost, f.GatewaySilent
 		}
 	}
 }

@@ -40,11 +40,13 @@ func (h *holder) update(change func(*online.Gateway)) {
 	change(&h.gateway)
 }
 
-func (h *holder) lost() int64 {
+func (h *holder) known() online.Gateway {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.gateway.Lost
+	return h.gateway
 }
+
+func (h *holder) lost() int64 { return h.known().Lost }
 
 func (all *holders) now() int64 { return all.env.Latest(all.env.Now()).UnixMilli() }
 
@@ -72,8 +74,9 @@ func (all *holders) hear(name string) {
 
 // drop records that a gateway is no longer a member. Its grace begins now, also for users that are loaded later.
 func (all *holders) drop(name string) {
-	all.hear(name)
-	all.of(name).dropped.Store(true)
+	h, now := all.of(name), all.now()
+	h.update(func(g *online.Gateway) { g.Drop(now) })
+	h.dropped.Store(true)
 }
 
 // review compares the gateways with the members, and returns those that are newly lost. It forgets those whose sessions
@@ -100,6 +103,14 @@ func (all *holders) review() (lost []string) {
 		all.mendingUntil.Store(now + online.AnswerTime.Milliseconds())
 	}
 	return lost
+}
+
+// NoteSilent records that a member has stopped answering.
+func (o *Owner) NoteSilent(id string) {
+	if m, ok := o.Node.Table().Member(id); ok {
+		now := o.holders.now()
+		o.holders.of(m.Name()).update(func(g *online.Gateway) { g.Silent = now })
+	}
 }
 
 // NoteLoginsQueued records that some gateway keeps logins waiting.

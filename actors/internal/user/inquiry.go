@@ -84,7 +84,7 @@ func (u *user) onInquiryDone(q *inquiry) {
 			}
 			s.end(e, now)
 			ended = append(ended, *e)
-		case heldBack(e) && (asked.reached || online.LongLost(s.facts(*e), asked.Inquiry)):
+		case heldBack(e) && (asked.reached || online.LongLost(s.facts(*e), asked.Inquiry) && !s.mayBeUnasked(e, &asked, now)):
 			e.Expires = unending
 		}
 	}

@@ -223,7 +223,7 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 	u.devices.adopt(m.Hosts)
 	u.askForContestedLeases()
 	for name, at := range m.LostGateways {
-		u.owner.holders.of(name).update(func(g *online.Gateway) { g.LostBy(at) })
+		u.owner.holders.of(name).update(func(g *online.Gateway) { g.LostBy(at, m.SilentGateways[name]) })
 	}
 	f.announceAlways = u.adoptState(m, now) && !u.sessions.contested()
 	u.sessions.keepOffline(now)

@@ -319,6 +319,56 @@ func TestReturningWatcherIsSentNoDeviceWhoseGraceHasEnded(t *testing.T) {
 	})
 }
 
+// The device's gateway dies during a partition. The node that is cut off drops it 5 s later than the other, and still shows
+// the device when it returns. That counts only if the gateway has answered it after the other node began the grace.
+func TestGatewayThatIsDroppedLateShowsNoDeviceAgain(t *testing.T) {
+	for _, c := range []struct {
+		home        string // the user's owner before and after the partition
+		silentFirst bool
+	}{{"n1", true}, {"n3", true}, {"n1", false}, {"n3", false}} {
+		InNetwork(t, func(t *testing.T, n *Network) {
+			nodes := n.Start(3)
+			other, gateway, cut := nodes[0], nodes[1], nodes[2]
+			u := n.UserOn(c.home, "u")
+			for i := 0; u.Shard() > 100; i++ { // low shards are handed over first
+				u = n.UserOn(c.home, fmt.Sprint("u", i))
+			}
+			near, far := other.Connect(n.UserOn("n1", "v"), "desk"), cut.Connect(n.UserOn("n3", "w"), "desk")
+			gateway.Connect(u, "phone").PublishSession(1, presence.Busy, presence.ActInACall)
+			near.Add(u)
+			far.Add(u)
+			Wait(20 * time.Second)
+
+			n.Losing(func(from, to string, _ *messages.Envelope) bool { return from == "n3" || to == "n3" })
+			cut.Cluster().Suspect("n2", c.silentFirst)
+			Wait(time.Second)
+			n.KillNode("n2")
+			other.Cluster().SetMembers([]topology.Member{other.Self})
+			Wait(4 * time.Second)
+			cut.Cluster().Suspect("n2", true)
+			Wait(time.Second)
+			cut.Cluster().Suspect("n2", false)
+			cut.Cluster().SetMembers([]topology.Member{cut.Self})
+			Wait(11 * time.Second)
+			near.Wants(u, presence.Offline, presence.ActOffline)
+			far.Wants(u, presence.Busy, presence.ActInACall)
+
+			near.Forget()
+			n.Losing(nil)
+			n.Members("n1", "n3")
+			Wait(3800 * time.Millisecond) // the later of the two graces ends after 4 s
+			if got, _ := far.Get(u); (got.Availability == presence.Offline) != c.silentFirst {
+				t.Errorf("%+v: the watcher that was cut off sees %v", c, got.Availability)
+			}
+			Wait(10 * time.Second)
+			far.Wants(u, presence.Offline, presence.ActOffline)
+			if c.silentFirst {
+				near.NeverSaw(presence.Busy)
+			}
+		})
+	}
+}
+
 // loseInquiries keeps owners' questions about sessions from a gateway.
 func loseInquiries(n *Network, gateway string) {
 	n.Losing(func(_, to string, e *messages.Envelope) bool {

@@ -115,10 +115,11 @@ func (s *sessions) overdue(now time.Time) bool {
 func heldBack(e *presence.Element) bool { return e.Expires != unending && !online.Contested(*e) }
 
 func (s *sessions) facts(e presence.Element) online.Facts {
-	f := online.Facts{Grace: s.record.policy().Grace, LoginsUntil: s.holders.loginsUntil.Load()}
+	f := online.Facts{Grace: s.record.policy().Grace, LoginsUntil: s.holders.loginsUntil.Load(), Guessed: s.guessed}
 	if name := online.StatementOf(e).Gateway; name != "" {
 		s.record.mailbox.Mark(gatewayMark(name))
-		f.GatewayLost = s.holders.of(name).lost()
+		g := s.holders.of(name).known()
+		f.GatewayLost, f.GatewaySilent = g.Lost, g.Silent
 	}
 	return f
 }

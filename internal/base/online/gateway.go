@@ -12,6 +12,8 @@ const MaxSilence = 5 * time.Minute
 type Gateway struct {
 	// Lost is when the gateway was lost, or 0. If the owner has not seen that happen, it is when it first looked.
 	Lost int64
+	// Silent is when the gateway stopped answering, or 0 if it was heard since. Its loss may be declared much later.
+	Silent int64
 
 	listed bool
 	heard  int64
@@ -21,7 +23,7 @@ type Gateway struct {
 func (g *Gateway) List(member bool, now int64) {
 	switch {
 	case member && !g.listed:
-		g.Lost, g.heard = 0, now
+		g.Lost, g.heard, g.Silent = 0, now, 0
 	case !member, now-g.heard >= MaxSilence.Milliseconds():
 		g.Lost = cmp.Or(g.Lost, now)
 	}
@@ -30,15 +32,22 @@ func (g *Gateway) List(member bool, now int64) {
 
 // Hear records a message from the gateway.
 func (g *Gateway) Hear(now int64) {
-	if g.heard, g.Lost = now, now; g.listed {
+	if g.heard, g.Lost, g.Silent = now, now, 0; g.listed {
 		g.Lost = 0
 	}
 }
 
+// Drop records that the gateway is no longer a member. Call List next.
+func (g *Gateway) Drop(now int64) {
+	silent := g.Silent
+	g.Hear(now)
+	g.Silent = silent
+}
+
 // LostBy records when another owner has lost the gateway, so that a handover keeps a session's deadline. That replaces the
 // time of this owner's first look. Of two losses the later one counts, because the earlier was only a partition.
-func (g *Gateway) LostBy(at int64) {
+func (g *Gateway) LostBy(at, silent int64) {
 	if g.Lost != 0 && (g.heard == 0 || at > g.Lost) {
-		g.Lost, g.heard = at, at
+		g.Lost, g.heard, g.Silent = at, at, silent
 	}
 }

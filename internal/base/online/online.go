@@ -33,6 +33,10 @@ type Facts struct {
 	Grace       time.Duration
 	GatewayLost int64 // when the session's gateway was lost; 0 while it is a member
 	LoginsUntil int64 // when the last login that some gateway has kept waiting is expected
+	// GatewaySilent is when the session's gateway stopped answering; 0 if it has not, or if that is unknown.
+	GatewaySilent int64
+	// Guessed is when another owner has last ended one of the user's sessions, or 0.
+	Guessed int64
 }
 
 // SessionOf returns the value of e if that is the session of a device.
@@ -81,7 +85,11 @@ func Deadline(e presence.Element, f Facts) int64 {
 	}
 	if f.GatewayLost != 0 {
 		// A gateway that has spoken since was only cut off. After a partition, its statement may arrive before it is a member.
-		lost := max(f.GatewayLost, time.UnixMicro(word.At).UnixMilli()) + f.Grace.Milliseconds()
+		said := time.UnixMicro(word.At).UnixMilli()
+		lost := max(f.GatewayLost, said) + f.Grace.Milliseconds()
+		if Contested(e) && f.Guessed != 0 && word.Here() && !disproves(max(said, f.answered()), f.Guessed, f) {
+			lost = min(lost, f.Guessed) // the other owner was right, and has only noticed the loss sooner
+		}
 		end = min(cmp.Or(end, lost), lost)
 	}
 	if end == 0 {
@@ -154,10 +162,15 @@ func Confirms(e presence.Element, f Facts, ended int64) bool {
 	return word.Gateway != "" && !word.Here() && !disproves(max(word.Heard, word.Opened), ended, f)
 }
 
-// Outlasts reports whether a session's gateway, which can no longer refute a guess, was lost well after the other owner had
-// begun the grace. That owner was then only cut off.
+// Outlasts reports whether a session's gateway, which can no longer refute a guess, still answered well after the other owner
+// had begun the grace. That owner was then only cut off.
 func Outlasts(e presence.Element, f Facts, ended int64) bool {
-	return ended != 0 && StatementOf(e).Here() && disproves(f.GatewayLost-AnswerTime.Milliseconds(), ended, f)
+	return ended != 0 && StatementOf(e).Here() && disproves(f.answered(), ended, f)
+}
+
+// answered returns until when a lost gateway has surely answered.
+func (f Facts) answered() int64 {
+	return min(f.GatewayLost-AnswerTime.Milliseconds(), cmp.Or(f.GatewaySilent, f.GatewayLost))
 }
 
 func disproves(heard, ended int64, f Facts) bool { return heard > ended-f.Grace.Milliseconds() }

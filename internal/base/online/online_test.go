@@ -28,7 +28,7 @@ func TestDeadline(t *testing.T) {
 		"logins wait for too long":       {left, 0, 500_000, 175_000},
 		"left, and ended by another one": {contested, 0, 0, 100_000},
 	} {
-		if got := Deadline(c.session, Facts{15 * time.Second, c.lost, c.logins}); got != c.want {
+		if got := Deadline(c.session, Facts{Grace: 15 * time.Second, GatewayLost: c.lost, LoginsUntil: c.logins}); got != c.want {
 			t.Errorf("%s: the deadline is %d, want %d", name, got, c.want)
 		}
 	}
@@ -67,9 +67,9 @@ func TestGatewayIsLostOnce(t *testing.T) {
 		do   func()
 		want int64
 	}{
-		{func() { g.List(false, 20) }, 20}, {func() { g.List(false, 30) }, 20}, {func() { g.LostBy(10) }, 10},
-		{func() { g.LostBy(25) }, 25}, {func() { g.LostBy(15) }, 25},
-		{func() { g.Hear(40) }, 40}, {func() { g.LostBy(35) }, 40}, {func() { g.List(true, 70) }, 0}, {func() { g.LostBy(80) }, 0},
+		{func() { g.List(false, 20) }, 20}, {func() { g.List(false, 30) }, 20}, {func() { g.LostBy(10, 0) }, 10},
+		{func() { g.LostBy(25, 0) }, 25}, {func() { g.LostBy(15, 0) }, 25},
+		{func() { g.Hear(40) }, 40}, {func() { g.LostBy(35, 0) }, 40}, {func() { g.List(true, 70) }, 0}, {func() { g.LostBy(80, 0) }, 0},
 		{func() { g.List(true, late-1) }, 0}, {func() { g.List(true, late) }, late}, {func() { g.Hear(late + 1) }, 0},
 	} {
 		if step.do(); g.Lost != step.want {
