@@ -11,7 +11,6 @@ import (
 	. "rollcall/actors/internal/actortest"
 	"rollcall/actors/internal/admission"
 	"rollcall/actors/internal/backlog"
-	"rollcall/actors/internal/user"
 	"rollcall/internal/base/online"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
@@ -96,7 +95,7 @@ func TestQueuedLoginsKeepDevicesOnline(t *testing.T) {
 				kept := min(queuedFor, most)
 				Wait(kept - time.Second)
 				d.NeverSaw(presence.Offline)
-				Wait(min(2*queuedFor+user.LoginQueueMemory, most) - kept + 2*online.RetryTime)
+				Wait(min(2*queuedFor+online.LoginQueueMemory, most) - kept + 2*online.RetryTime)
 				d.Wants(u, presence.Offline, presence.ActOffline)
 			})
 		})
@@ -114,7 +113,7 @@ func TestDeviceStaysOnlineUntilAPostponedLoginIsDue(t *testing.T) {
 		}
 		Wait((31 + 15) * time.Second) // the client may first try the dead gateway
 		d.NeverSaw(presence.Offline)
-		Wait(user.LoginQueueMemory - 15*time.Second + 4*online.RetryTime)
+		Wait(online.LoginQueueMemory - 15*time.Second + 4*online.RetryTime)
 		d.Wants(u, presence.Offline, presence.ActOffline)
 	})
 }
@@ -136,7 +135,7 @@ func TestDeviceStaysOnlineDuringItsBackoff(t *testing.T) {
 			}
 			n.KillNode("n3")
 			n.Members("n1", "n2")
-			Wait(backoff + user.LoginQueueMemory - 2*time.Second)
+			Wait(backoff + online.LoginQueueMemory - 2*time.Second)
 			watcher.NeverSaw(presence.Offline)
 			Wait(3 * online.RetryTime)
 			watcher.Wants(u, presence.Offline, presence.ActOffline)
@@ -154,6 +153,48 @@ func TestBackoffOfALoneClientIsAwaited(t *testing.T) {
 		}
 		watcher.NeverSaw(presence.Offline)
 	})
+}
+
+// A node that joins has missed the news that logins are queued, and may get a user whose grace has already ended.
+func TestNewOwnerAwaitsQueuedLogins(t *testing.T) {
+	testkit.Slow(t)
+	grace := presence.DefaultPolicy(Home).Grace
+	joinsAt := grace + 2*time.Second + 100*time.Millisecond // between two announcements
+	for name, c := range map[string]struct {
+		queued, offlineAt time.Duration
+		fromDisk          bool
+	}{
+		"handed over in the queue":    {time.Hour, grace + online.MaxLoginWait, false},
+		"handed over after the queue": {10 * time.Second, 10*time.Second + online.LoginQueueMemory, false},
+		"loaded in the queue":         {time.Hour, grace + online.MaxLoginWait, true},
+		"loaded after the queue":      {10 * time.Second, 10*time.Second + online.LoginQueueMemory, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			InNetwork(t, func(t *testing.T, n *Network) {
+				nodes := n.Start(2)
+				n.Add("n3", 1, nil)
+				u := n.OwnedBy([]string{"n1", "n2"}, []string{"n1", "n2", "n3"}, []string{"n1", "n3"})
+				phone, watcher := nodes[0].Connect(u, "phone"), nodes[0].Connect(Bob, "desk")
+				phone.PublishSession(1, presence.Busy, presence.ActInACall)
+				watcher.Add(u)
+				Wait(time.Second)
+				watcher.Forget()
+				phone.Link.Closed()
+				nodes[0].ExpectLogin(c.queued)
+				Wait(joinsAt)
+				if c.fromDisk {
+					n.KillNode("n2")
+					n.Members("n1", "n3")
+				} else {
+					n.Members("n1", "n2", "n3")
+				}
+				Wait(c.offlineAt - joinsAt - time.Second)
+				watcher.NeverSaw(presence.Offline)
+				Wait(3 * online.RetryTime)
+				watcher.Wants(u, presence.Offline, presence.ActOffline)
+			})
+		})
+	}
 }
 
 // In a rolling restart a device loses one gateway after the other, and the queue of logins may never end.

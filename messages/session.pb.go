@@ -130,11 +130,12 @@ func (x *SessionQuestion) GetContested() bool {
 
 // SessionReport answers a SessionInquiry. It omits the devices that have no endpoint at the gateway.
 type SessionReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Answers       []*SessionAnswer       `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	Gateway       string                 `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"` // node#incarnation
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Answers          []*SessionAnswer       `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
+	Gateway          string                 `protobuf:"bytes,2,opt,name=gateway,proto3" json:"gateway,omitempty"`                                              // node#incarnation
+	LoginsExpectedMs int64                  `protobuf:"varint,3,opt,name=logins_expected_ms,json=loginsExpectedMs,proto3" json:"logins_expected_ms,omitempty"` // for how much longer the gateway expects logins that it has kept waiting
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SessionReport) Reset() {
@@ -179,6 +180,13 @@ func (x *SessionReport) GetGateway() string {
 		return x.Gateway
 	}
 	return ""
+}
+
+func (x *SessionReport) GetLoginsExpectedMs() int64 {
+	if x != nil {
+		return x.LoginsExpectedMs
+	}
+	return 0
 }
 
 type SessionAnswer struct {
@@ -259,10 +267,11 @@ const file_session_proto_rawDesc = "" +
 	"\x0fSessionQuestion\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x1c\n" +
-	"\tcontested\x18\x03 \x01(\bR\tcontested\"_\n" +
+	"\tcontested\x18\x03 \x01(\bR\tcontested\"\x8d\x01\n" +
 	"\rSessionReport\x124\n" +
 	"\aanswers\x18\x01 \x03(\v2\x1a.rollcall.v1.SessionAnswerR\aanswers\x12\x18\n" +
-	"\agateway\x18\x02 \x01(\tR\agateway\"\x98\x01\n" +
+	"\agateway\x18\x02 \x01(\tR\agateway\x12,\n" +
+	"\x12logins_expected_ms\x18\x03 \x01(\x03R\x10loginsExpectedMs\"\x98\x01\n" +
 	"\rSessionAnswer\x12\x1a\n" +
 	"\bquestion\x18\x01 \x01(\rR\bquestion\x124\n" +
 	"\tstatement\x18\x02 \x01(\v2\x16.rollcall.v1.StatementR\tstatement\x12\x1f\n" +

@@ -153,6 +153,11 @@ func (m *SessionReport) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LoginsExpectedMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LoginsExpectedMs))
+		i--
+		dAtA[i] = 0x18
+	}
 	if len(m.Gateway) > 0 {
 		i -= len(m.Gateway)
 		copy(dAtA[i:], m.Gateway)
@@ -285,6 +290,9 @@ func (m *SessionReport) SizeVT() (n int) {
 	l = len(m.Gateway)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.LoginsExpectedMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.LoginsExpectedMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -632,6 +640,25 @@ func (m *SessionReport) UnmarshalVT(dAtA []byte) error {
 			}
 			m.Gateway = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 3:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LoginsExpectedMs", wireType)
+			}
+			m.LoginsExpectedMs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.LoginsExpectedMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/actors/internal/env"
+	"rollcall/internal/base/online"
 	"rollcall/messages"
 	"rollcall/wheel"
 )
@@ -33,6 +34,7 @@ type loginQueue struct {
 	fresh bool      // a login was kept waiting since the last announcement
 	since time.Time // when the queue began; a gap of up to maxBackoff does not end it
 	until time.Time // when the last login is expected
+	told  time.Time // when an owner was last told
 
 	firstReturn, lastReturn time.Time // of the latest series of returns without a gap
 }
@@ -68,7 +70,7 @@ func (c *Control) ExpectLogin(after time.Duration) {
 	if !q.armed {
 		q.env.Wheel.Schedule(&q.timer, now)
 	}
-	q.armed, q.fresh = true, true
+	q.armed, q.fresh, q.told = true, true, now
 	if at := now.Add(after + min(now.Sub(q.since), maxBackoff)); at.After(q.until) {
 		q.until = at
 	}
@@ -81,11 +83,19 @@ func (c *Control) LoginsQueued() bool {
 	return c.queue.armed
 }
 
+// LoginsExpected returns for how much longer an owner that has heard all of this gateway's announcements waits for logins.
+func (c *Control) LoginsExpected() time.Duration {
+	c.queue.mu.Lock()
+	defer c.queue.mu.Unlock()
+	return max(c.queue.told.Add(online.LoginQueueMemory).Sub(c.env.Now()), 0)
+}
+
 // due reports whether to announce now, and if so sets the timer again.
 func (q *loginQueue) due(now time.Time) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.armed, q.fresh = q.fresh || now.Before(q.until), false; q.armed {
+		q.told = now
 		q.env.Wheel.Schedule(&q.timer, now.Add(announceEvery))
 	}
 	return q.armed

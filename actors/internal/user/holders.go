@@ -4,16 +4,11 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"rollcall/actors/internal/env"
 	"rollcall/actors/internal/interest"
 	"rollcall/internal/base/online"
 )
-
-// LoginQueueMemory is how long an owner assumes that logins are still queued. An expected client comes back within that
-// time, even if it first spends its 15 s for a handshake on a node that does not answer.
-const LoginQueueMemory = 20 * time.Second
 
 // holders is what all users on this node know of the gateway processes that their sessions name.
 type holders struct {
@@ -72,6 +67,16 @@ func (all *holders) hear(name string) {
 	all.of(name).update(func(g *online.Gateway) { g.Hear(now) })
 }
 
+// expectLogins records for how long a gateway still expects logins. An owner that has just joined, or was cut off, has
+// missed that gateway's announcements.
+func (all *holders) expectLogins(ms int64) {
+	for until := all.now() + ms; ms > 0; {
+		if known := all.loginsUntil.Load(); known >= until || all.loginsUntil.CompareAndSwap(known, until) {
+			return
+		}
+	}
+}
+
 // drop records that a gateway is no longer a member. Its grace begins now, also for users that are loaded later.
 func (all *holders) drop(name string) {
 	h, now := all.of(name), all.now()
@@ -115,5 +120,5 @@ func (o *Owner) NoteSilent(id string) {
 
 // NoteLoginsQueued records that some gateway keeps logins waiting.
 func (o *Owner) NoteLoginsQueued() {
-	o.holders.loginsUntil.Store(o.holders.now() + LoginQueueMemory.Milliseconds())
+	o.holders.loginsUntil.Store(o.holders.now() + online.LoginQueueMemory.Milliseconds())
 }

@@ -172,6 +172,7 @@ func (all *inquiries) send(users []*inquiry) {
 			report, _ := answer.(*messages.SessionReport)
 			if report != nil {
 				all.holders.hear(report.Gateway)
+				all.holders.expectLogins(report.LoginsExpectedMs)
 			}
 			round.note(report)
 		})

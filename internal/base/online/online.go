@@ -26,6 +26,9 @@ const (
 	RetryTime = time.Second
 	// MaxLoginWait is how long after its deadline a device may still be waiting to log in.
 	MaxLoginWait = time.Minute
+	// LoginQueueMemory is how long an owner assumes that logins are still queued. An expected client comes back within that
+	// time, even if it first spends its 15 s for a handshake on a node that does not answer.
+	LoginQueueMemory = 20 * time.Second
 )
 
 // Facts are what an owner knows besides the session itself.
