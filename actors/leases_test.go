@@ -4,10 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"rollcall/actors"
 	. "rollcall/actors/internal/actortest"
 	"rollcall/cluster"
 	"rollcall/internal/base/online"
+	"rollcall/internal/base/peerversion"
 	"rollcall/internal/testkit"
 	"rollcall/messages"
 	"rollcall/persistence"
@@ -83,4 +86,50 @@ func TestWaitingDeviceStaysOnlineInAHandover(t *testing.T) {
 		watcher.Wants(u, presence.Away, presence.ActAway)
 		watcher.NeverSaw(presence.Offline)
 	})
+}
+
+// A gateway of an earlier release answers no inquiry. If a device's publish there has gone to a stand-in, its owner has
+// only the previous gateway's word, and the hello or the stand-in's handover.
+func TestSessionFollowsItsDeviceToAnEarlierRelease(t *testing.T) {
+	testkit.Slow(t)
+	for name, c := range map[string]struct{ departed, handedOver bool }{
+		"a hello":                      {},
+		"a hello after a departure":    {departed: true},
+		"a handover":                   {handedOver: true},
+		"a handover after a departure": {departed: true, handedOver: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			InNetwork(t, func(t *testing.T, n *Network) {
+				current, earlier := n.Add("n1", 1, nil), n.Add("n2", 1, nil)
+				earlier.Self.Protocol = peerversion.Statements - 1
+				n.Members("n1", "n2")
+				n.Settle()
+				u := n.UserOn("n1", "caller")
+				phone, watcher := current.Connect(u, "phone"), current.Connect(Bob, "desk")
+				phone.PublishSession(1, presence.Busy, presence.ActInACall)
+				watcher.Add(u)
+				Wait(time.Second)
+				watcher.Forget()
+				if c.departed {
+					phone.Link.Closed()
+					Wait(time.Second)
+				}
+				host := &messages.Host{Endpoint: "phone", Gateway: earlier.Self.Name(), Attached: time.Now().UnixMilli()}
+				var news proto.Message = &messages.Subscribe{Endpoint: host.Endpoint, Gateway: host.Gateway, Attached: host.Attached}
+				if c.handedOver {
+					news = &messages.Adopt{Hosts: []*messages.Host{host}}
+				}
+				earlier.Cluster().Ask(cluster.User(u), news, time.Second, func(any, error) {})
+				Wait(time.Second)
+				OwnerOf(current.System).Merged(persistence.Commit{User: u, Elements: []presence.Element{{
+					Key: presence.SessionKey("phone"), Stamp: stampAt(time.Now()), Expires: time.Now().Add(actors.LeaseTime).UnixMilli(),
+					Value: presence.Session{Availability: presence.Busy, Activity: presence.ActInACall, Device: presence.Web, Leased: true},
+				}}})
+				Wait(actors.LeaseTime)
+				watcher.NeverSaw(presence.Offline)
+				Wait(actors.LeaseTime) // no renewal comes
+				watcher.Wants(u, presence.Offline, presence.ActOffline)
+			})
+		})
+	}
 }

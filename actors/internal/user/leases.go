@@ -78,6 +78,30 @@ func (u *user) loseLeases(names []string) {
 	}
 }
 
+// followToLeases gives a whole lease to each session whose device has moved to a gateway of an earlier release. That
+// gateway cannot be asked, and the device's publish there may have gone to another owner. It reports whether a session
+// has changed.
+func (u *user) followToLeases(now time.Time) (changed bool) {
+	if !u.owner.UsesLeases() {
+		return false
+	}
+	for _, h := range u.devices.connected {
+		e := u.sessions.of(presence.SessionKey(h.endpoint))
+		if e == nil || u.record.asleepUntil(h.endpoint) != 0 {
+			continue
+		}
+		word := online.StatementOf(*e)
+		if word.Gateway == "" || !u.devices.movedOn(h.endpoint, word.Gateway, word.Opened) {
+			continue
+		}
+		if m, ok := u.owner.Node.Table().Member(topology.NodeOf(h.gateway.name)); ok && m.Protocol < peerversion.Statements {
+			until := now.Add(env.LeaseTime + env.RenewLeaseEvery).UnixMilli()
+			*e, changed = u.sessions.lease(*e, presence.Statement{Opened: h.attachedAt, Until: until}, now), true
+		}
+	}
+	return changed
+}
+
 // onRenewals passes a gateway's batch of renewals on to the actors of their users.
 func (o *Owner) onRenewals(_ string, m *messages.Renewals, _ func(proto.Message)) {
 	for _, r := range m.Renewals {

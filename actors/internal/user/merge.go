@@ -221,6 +221,7 @@ func (u *user) onAdopt(ctx actor.Context, m *messages.Adopt) {
 	}
 	f.choices = choicesOf(f.elements)
 	u.devices.adopt(m.Hosts)
+	u.followToLeases(now)
 	u.askForContestedLeases()
 	for name, at := range m.LostGateways {
 		u.owner.holders.of(name).update(func(g *online.Gateway) { g.LostBy(at, m.SilentGateways[name]) })

@@ -228,6 +228,9 @@ func (u *user) handleList(ctx actor.Context) {
 	if len(u.lists.changes) == 0 {
 		u.lists = nil
 	}
+	if now := u.owner.Now(); u.followToLeases(now) {
+		u.settle(now)
+	}
 	u.tryHandoff()
 }
 
