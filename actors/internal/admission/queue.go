@@ -70,7 +70,7 @@ func (c *Control) ExpectLogin(after time.Duration) {
 	if !q.armed {
 		q.env.Wheel.Schedule(&q.timer, now)
 	}
-	q.armed, q.fresh, q.told = true, true, now
+	q.armed, q.fresh = true, true
 	if at := now.Add(after + min(now.Sub(q.since), maxBackoff)); at.After(q.until) {
 		q.until = at
 	}
