@@ -22,10 +22,18 @@ import (
 // are the sessions that a program publishes without an endpoint. This file translates a lease into a statement that has
 // a deadline and no gateway.
 
+// wholeLease outlasts one lost renewal.
+const wholeLease = env.LeaseTime + env.RenewLeaseEvery
+
 func (s *sessions) lease(e presence.Element, word presence.Statement, now time.Time) presence.Element {
 	word.Until += s.lead(now)
 	e.Expires = unending
 	return online.With(e, word)
+}
+
+// leaseFrom returns the session with a whole lease for the connection that began at opened.
+func (s *sessions) leaseFrom(e presence.Element, opened int64, now time.Time) presence.Element {
+	return s.lease(e, presence.Statement{Opened: opened, Until: now.Add(wholeLease).UnixMilli()}, now)
 }
 
 // renewed returns the lease whose expiry the publish m has set. That of a present device outlasts a lost renewal.
@@ -40,11 +48,11 @@ func (s *sessions) renewed(e presence.Element, m *write.Message, now time.Time) 
 // storedLease gives a stored session a whole lease if it has no statement, or if an earlier release may have served the
 // device since.
 func (s *sessions) storedLease(e presence.Element, now time.Time) presence.Element {
-	switch until := now.Add(env.LeaseTime); {
+	switch {
 	case s.record.env.UsesLeases():
-		return s.lease(e, presence.Statement{Until: until.Add(env.RenewLeaseEvery).UnixMilli()}, now)
+		return s.leaseFrom(e, 0, now)
 	case online.StatementOf(e).Gateway == "":
-		return s.lease(e, presence.Statement{Until: max(until.UnixMilli(), e.Expires)}, now)
+		return s.lease(e, presence.Statement{Until: max(now.Add(env.LeaseTime).UnixMilli(), e.Expires)}, now)
 	}
 	return e
 }
@@ -90,16 +98,27 @@ func (u *user) followToLeases(now time.Time) (changed bool) {
 		if e == nil || u.record.asleepUntil(h.endpoint) != 0 {
 			continue
 		}
-		word := online.StatementOf(*e)
-		if word.Gateway == "" || !u.devices.movedOn(h.endpoint, word.Gateway, word.Opened) {
+		if word := online.StatementOf(*e); !u.devices.movedOn(h.endpoint, word.Gateway, word.Opened) {
 			continue
 		}
 		if m, ok := u.owner.Node.Table().Member(topology.NodeOf(h.gateway.name)); ok && m.Protocol < peerversion.Statements {
-			until := now.Add(env.LeaseTime + env.RenewLeaseEvery).UnixMilli()
-			*e, changed = u.sessions.lease(*e, presence.Statement{Opened: h.attachedAt, Until: until}, now), true
+			*e, changed = u.sessions.leaseFrom(*e, h.attachedAt, now), true
 		}
 	}
 	return changed
+}
+
+// movedByStamp reports whether a running gateway of an earlier release has lately stamped a write of the session, after the
+// connection in its statement began. That is the only sign of a move if the hello and the handover were lost. It is a weak
+// one, since owners stamp too, so it counts only for a session that would otherwise end.
+func (s *sessions) movedByStamp(e presence.Element, now time.Time) bool {
+	r, word, at := s.record, online.StatementOf(e), e.Stamp.Version.Millis()
+	m, ok := r.env.Node.Table().Member(topology.IDOf(e.Stamp.Node))
+	if !ok || m.Protocol >= peerversion.Statements || word.Gateway == "" || word.Gateway == m.Name() {
+		return false
+	}
+	faded := e.Said(r.policy().Rules.IdleAfter) != at
+	return !faded && at > max(word.Opened, int64(m.Incarnation), r.env.Latest(now).Add(-wholeLease).UnixMilli())
 }
 
 // onRenewals passes a gateway's batch of renewals on to the actors of their users.
