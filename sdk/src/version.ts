@@ -1,2 +1,2 @@
 /** The SDK's version, as in package.json. Operators see it in the list of connections. */
-export const version: string = '1.1.0-dev';
+export const version: string = '1.1.0';
