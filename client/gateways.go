@@ -57,6 +57,7 @@ type gateways struct {
 	turn    int
 	hinted  *gateway // an address from a node's hint, used instead of all[turn]; may be nil
 	changed time.Time
+	down    int          // the addresses at which no node has served since the last back-off
 	place   place.Seeker // applies to every address
 }
 
@@ -147,17 +148,33 @@ func (g *gateways) mistaken(err error) bool {
 	return errors.As(err, &c) && c.Code == int(messages.CloseSuperseded) && time.Since(g.changed) < hindsight
 }
 
-// route selects the next address and returns the delay before connecting. After a hint the delay is the hinted one,
-// plus the usual back-off if this is not the first try.
-func (c *Client) route(e ending, h *hint, tries int) time.Duration {
-	g, now := &c.gateways, time.Now()
-	var wait time.Duration
+// roundGoesOn records how an attempt has ended, and reports whether the next address is tried without a back-off. While no
+// node serves, the client tries all addresses and only then waits. A wait after each would multiply the time until it finds
+// the one node that is back.
+func (g *gateways) roundGoesOn(nobodyServed bool) bool {
+	if nobodyServed && g.down+1 < len(g.all) {
+		g.down++
+		return true
+	}
+	g.down = 0
+	return false
+}
+
+// delay returns the back-off before a new round of attempts. After a hint it is the hinted delay, plus the usual back-off if
+// this is not the first try.
+func (c *Client) delay(h *hint, tries int) (wait time.Duration) {
 	if h != nil {
 		wait = h.delay
 	}
 	if h == nil || tries > 0 {
 		wait += c.cfg.jitter(backoff(tries))
 	}
+	return wait
+}
+
+// route selects the next address, and returns for how long its node has asked the client to stay away.
+func (c *Client) route(e ending, h *hint) time.Duration {
+	g, now := &c.gateways, time.Now()
 	from := g.present()
 	defer func() {
 		if g.present().stream != from.stream {
@@ -166,10 +183,10 @@ func (c *Client) route(e ending, h *hint, tries int) time.Duration {
 	}()
 	if h != nil && h.to.stream != "" {
 		g.follow(h.to)
-		return wait
+		return 0
 	}
 	if from.asks = now.Add(e.wait); !e.stay {
 		g.next(now)
 	}
-	return wait + max(g.present().asks.Sub(now), 0)
+	return max(g.present().asks.Sub(now), 0)
 }

@@ -73,7 +73,7 @@ func TestClientTriesTheNextAddressAfterAFailure(t *testing.T) {
 		began := time.Now()
 		c := w["b"].start(w.config("a", "b", "c"))
 		p, _ := w["b"].welcomed("s1", false)
-		at(t, began, time.Second, "at the second address")
+		at(t, began, 0, "at the second address")
 		synctest.Wait()
 		if s := c.State(); s.Server != "http://b" {
 			t.Errorf("connected to %q", s.Server)
@@ -90,8 +90,31 @@ func TestClientTriesTheNextAddressAfterAFailure(t *testing.T) {
 		began = time.Now()
 		p.drop()
 		w["b"].welcomed("s3", false)
-		at(t, began, 3*time.Second, "past the first address, which is still down,")
+		at(t, began, time.Second, "past the first address, which is still down,")
 	})
+}
+
+func TestClientFindsTheOnlyNodeThatIsBackWithinOneBackOff(t *testing.T) {
+	for _, back := range []string{"a", "b", "c"} {
+		synctest.Test(t, func(t *testing.T) {
+			w, returns := newNetwork(t, "a", "b", "c"), time.Now().Add(time.Minute)
+			for name, n := range w {
+				n.refuse = func(r http.ResponseWriter) bool {
+					down := name != back || time.Now().Before(returns)
+					if down {
+						r.WriteHeader(http.StatusBadGateway)
+					}
+					return down
+				}
+			}
+			w[back].start(w.config("a", "b", "c"))
+			time.Sleep(time.Until(returns))
+			w[back].welcomed("s1", false)
+			if took := time.Since(returns); took > 9*time.Second { // 8 s of back-off, and one that a 502 asks for
+				t.Errorf("%s was found after %v", back, took)
+			}
+		})
+	}
 }
 
 func TestSingleAddressWorksAsServerOrServers(t *testing.T) {
@@ -126,7 +149,7 @@ func TestDialTriesEveryAddressOnce(t *testing.T) {
 		if _, err := client.Dial(t.Context(), w.config("a", "b", "c")); err == nil || !strings.Contains(err.Error(), "http://c") {
 			t.Errorf("Dial: %v, want what the last one said", err)
 		}
-		at(t, began, 3*time.Second, "given up")
+		at(t, began, 0, "given up")
 	})
 }
 
@@ -233,7 +256,7 @@ func TestClientFallsBackWhenTheHintedNodeIsGone(t *testing.T) {
 		began := time.Now()
 		p.leave("http://nowhere", time.Second)
 		p, _ = w["b"].welcomed("s2", false)
-		at(t, began, 3*time.Second, "at the next one of the list") // 2 s of the back-off
+		at(t, began, time.Second, "at the next one of the list")
 		time.Sleep(11 * time.Second)
 		began = time.Now()
 		p.leave("http://a", 0)

@@ -72,8 +72,12 @@ func (c *Client) run() {
 		if e.fresh && c.session.id != "" {
 			c.session.id = "ended" // no node resumes it, but each knows by it that the client has states
 		}
-		c.pause(c.route(e, h, tries), err, refusals)
-		tries++
+		wait := c.route(e, h)
+		if !c.gateways.roundGoesOn(lasted == 0 && h == nil && outage(err)) {
+			wait += c.delay(h, tries)
+			tries++
+		}
+		c.pause(wait, err, refusals)
 	}
 }
 

@@ -31,6 +31,7 @@ export class Servers {
   #hint?: { url?: string; delay: number };
   #notBefore = new Map<string, number>();
   #changedAt = -Infinity;
+  #down = 0; // the addresses at which no node has served since the last back-off
 
   /** With `stay`, a hint to an address outside the list is ignored. */
   constructor(servers: string | readonly string[], stay = false) {
@@ -88,6 +89,17 @@ export class Servers {
   }
 
   /**
+   * Records how an attempt has ended, and reports whether the next address is tried without a back-off. While no node
+   * serves, the client tries all addresses and only then waits. A wait after each would multiply the time until it finds
+   * the one node that is back.
+   */
+  roundGoesOn(nobodyServed: boolean): boolean {
+    const goesOn = nobodyServed && !this.#hint && this.#down + 1 < this.#all.length;
+    this.#down = goesOn ? this.#down + 1 : 0;
+    return goesOn;
+  }
+
+  /**
    * Chooses the next address and returns the ms to wait before connecting. `waitMs` is the delay that the current node
    * has asked for. `works` keeps the current node, which has ended a connection only because of its token.
    */
@@ -96,7 +108,7 @@ export class Servers {
     const hint = this.#hint;
     this.#hint = undefined;
     let wait = hint?.delay ?? 0;
-    if (!hint || tries > 0) wait += backoff(tries);
+    if (this.#down === 0 && (!hint || tries > 0)) wait += backoff(tries);
     if (hint?.url) this.use(hint.url);
     else if (works) wait += waitMs;
     else {

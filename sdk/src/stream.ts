@@ -497,7 +497,9 @@ export class Stream {
     if (this.state.status !== 'connected') this.#place.failed();
     this.#release();
     if (isOutage(err.code)) this.#tries = Math.min(this.#tries, OUTAGE_TRIES);
-    const wait = this.#o.servers.next(this.#tries++, atLeast, err.closeCode === 4401 && this.state.status === 'connected');
+    const roundGoesOn = this.#o.servers.roundGoesOn(isOutage(err.code) && this.state.status !== 'connected');
+    const wait = this.#o.servers.next(this.#tries, atLeast, err.closeCode === 4401 && this.state.status === 'connected');
+    if (!roundGoesOn) this.#tries++;
     const reachedNoNode = err.code === 'no_answer' && this.state.status !== 'connected' && !atLeast;
     const ms = exactly ?? (reachedNoNode && this.#checked ? 0 : wait);
     this.#timers.after('retry', ms, () => void this.#open());

@@ -16,6 +16,16 @@ afterEach(() => {
   mock.restoreAll();
 });
 
+test('tries all addresses before each back-off while no node serves', async () => {
+  const script = Object.assign(new Script(), { up: false });
+  await scripted({ server: ['https://one.test', 'https://two.test', 'https://three.test'] }, script);
+  await pass(60_000);
+  script.urls = [];
+  await pass(8400); // two back-offs of half the 8 s
+  assert.equal(new Set(script.urls).size, 3);
+  assert.ok(script.urls.length >= 6 && script.urls.length <= 7, `${script.urls.length} attempts`);
+});
+
 test('begins with hello, the list and the device', async () => {
   const { client, script } = await scripted({ present: true, endpoint: 'tab-1' });
   client.watch([ids.bob, ids.bob.slice(8).toUpperCase()], () => {});
@@ -292,7 +302,7 @@ test('tries the next address of a cluster when one does not answer', async () =>
   const script = new Script();
   script.up = false;
   await scripted({ server: ['https://one.test', 'https://two.test/'] }, script);
-  await pass(600);
+  await pass(400);
   assert.deepEqual(script.urls, ['wss://one.test/v1/stream', 'wss://two.test/v1/stream']);
 });
 
