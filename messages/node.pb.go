@@ -1957,6 +1957,7 @@ type Envelope struct {
 	Sent          uint64                 `protobuf:"varint,15,opt,name=sent,proto3" json:"sent,omitempty"`     // ms since the start of the sending process, from 1; 0 if unknown
 	Time          uint64                 `protobuf:"varint,16,opt,name=time,proto3" json:"time,omitempty"`     // the sender's time at sending, in Unix ms; 0 if unknown
 	Apart         int64                  `protobuf:"zigzag64,17,opt,name=apart,proto3" json:"apart,omitempty"` // ms by which the sender's system clock is ahead of time
+	Lead          uint32                 `protobuf:"varint,18,opt,name=lead,proto3" json:"lead,omitempty"`     // ms by which the cluster's clock, as the sender knows it, is ahead of time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2106,6 +2107,13 @@ func (x *Envelope) GetTime() uint64 {
 func (x *Envelope) GetApart() int64 {
 	if x != nil {
 		return x.Apart
+	}
+	return 0
+}
+
+func (x *Envelope) GetLead() uint32 {
+	if x != nil {
+		return x.Lead
 	}
 	return 0
 }
@@ -3588,7 +3596,7 @@ const file_node_proto_rawDesc = "" +
 	"\x05owner\x18\t \x01(\tR\x05owner\x12\x17\n" +
 	"\aleft_ms\x18\n" +
 	" \x01(\rR\x06leftMs\x12\x19\n" +
-	"\bstand_in\x18\v \x01(\bR\astandInJ\x04\b\f\x10\r\"\xdc\x03\n" +
+	"\bstand_in\x18\v \x01(\bR\astandInJ\x04\b\f\x10\r\"\xf0\x03\n" +
 	"\bEnvelope\x12\x1a\n" +
 	"\bprotocol\x18\x01 \x01(\rR\bprotocol\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x14\n" +
@@ -3608,7 +3616,8 @@ const file_node_proto_rawDesc = "" +
 	"\x03gap\x18\x0e \x01(\bR\x03gap\x12\x12\n" +
 	"\x04sent\x18\x0f \x01(\x04R\x04sent\x12\x12\n" +
 	"\x04time\x18\x10 \x01(\x04R\x04time\x12\x14\n" +
-	"\x05apart\x18\x11 \x01(\x12R\x05apart\":\n" +
+	"\x05apart\x18\x11 \x01(\x12R\x05apart\x12\x12\n" +
+	"\x04lead\x18\x12 \x01(\rR\x04lead\":\n" +
 	"\fHandoffBegin\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\"8\n" +

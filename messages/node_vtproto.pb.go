@@ -1856,6 +1856,13 @@ func (m *Envelope) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Lead != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Lead))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.Apart != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64((uint64(m.Apart)<<1)^uint64((m.Apart>>63))))
 		i--
@@ -4015,6 +4022,9 @@ func (m *Envelope) SizeVT() (n int) {
 	}
 	if m.Apart != 0 {
 		n += 2 + protohelpers.SizeOfZigzag(uint64(m.Apart))
+	}
+	if m.Lead != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.Lead))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -9399,6 +9409,25 @@ func (m *Envelope) UnmarshalVT(dAtA []byte) error {
 			}
 			v = (v >> 1) ^ uint64((int64(v&1)<<63)>>63)
 			m.Apart = int64(v)
+		case 18:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Lead", wireType)
+			}
+			m.Lead = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Lead |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -255,6 +255,24 @@ func (c *Clock) Latest(now time.Time) time.Time {
 	return now.Add(ahead)
 }
 
+// Lead returns how far Latest is ahead of Now.
+func (c *Clock) Lead() time.Duration {
+	if c.lead.Load() == nil {
+		return 0
+	}
+	now := c.Now()
+	return c.Latest(now).Sub(now)
+}
+
+// Reach makes Latest catch up with a time that the cluster's clock is known to have reached, as by another node's Latest. So
+// nodes agree on it even if some have never heard the clock that is furthest ahead.
+func (c *Clock) Reach(latest time.Time) {
+	read := c.read()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.follow(latest.Round(0), read)
+}
+
 // follow makes Latest catch up with a peer's clock, unless that clock is too far ahead. shown is the peer's time, and
 // read is the machine's own. c.mu must be held.
 func (c *Clock) follow(shown, read time.Time) {

@@ -47,3 +47,17 @@ func TestLatestDoesNotOvershootAfterTheClockIsCorrected(t *testing.T) {
 	m.ahead = 0
 	m.wantLead(t, "with the clock set right", 0)
 }
+
+func TestLatestFollowsAnotherNodesLead(t *testing.T) {
+	m := newMachine()
+	m.Reach(m.truth().Add(time.Minute))
+	m.wantLead(t, "after an impossible lead", 0)
+	m.Reach(m.truth().Add(2 * time.Second))
+	m.Reach(m.truth().Add(time.Second))
+	m.wantLead(t, "after two leads", 2*time.Second)
+	for range 1000 { // two nodes tell each other their leads
+		m.passed += 100 * time.Millisecond
+		m.Reach(m.Now().Add(m.Lead()))
+	}
+	m.wantLead(t, "100 s later", 1500*time.Millisecond)
+}

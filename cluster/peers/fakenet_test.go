@@ -161,6 +161,8 @@ type toldClock struct {
 	mu     sync.Mutex
 	heard  []toldTime
 	offset time.Duration
+	lead   time.Duration
+	leads  []time.Duration // how far ahead each reached time was
 }
 
 type toldTime struct {
@@ -182,6 +184,14 @@ func (c *toldClock) times() []toldTime {
 }
 
 func (c *toldClock) Offset() time.Duration { return c.offset }
+
+func (c *toldClock) Lead() time.Duration { return c.lead }
+
+func (c *toldClock) Reach(latest time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leads = append(c.leads, time.Until(latest))
+}
 
 func (h hooks) Receive(from string, e *messages.Envelope) {
 	f := h.f

@@ -567,6 +567,7 @@ func (o *outbox) pack() {
 	e.Seq, e.Stream, e.Sent = o.seq, o.stream, o.peers.age()
 	e.Time = uint64(max(o.peers.config.Now().UnixMilli(), 0))
 	e.Apart = o.peers.config.Clock.Offset().Milliseconds()
+	e.Lead = uint32(o.peers.config.Clock.Lead().Milliseconds())
 	o.mu.Unlock()
 	f := frame{seq: e.Seq, items: items, bytes: o.encode(e)}
 	for _, n := range e.Notifies {

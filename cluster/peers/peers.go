@@ -74,6 +74,10 @@ type Clock interface {
 	Heard(member string, unix, offset int64) (first bool)
 	// Offset returns how far this machine's clock is ahead of Config.Now.
 	Offset() time.Duration
+	// Lead returns how far the cluster's clock is ahead of Config.Now.
+	Lead() time.Duration
+	// Reach records that the cluster's clock has reached the given time.
+	Reach(time.Time)
 }
 
 // Peers sends messages to the other members and receives theirs.

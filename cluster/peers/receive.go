@@ -140,6 +140,10 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 		if e.Time != 0 && p.config.Clock.Heard(n.member.ID, int64(e.Time+e.Sent), e.Apart) {
 			p.met()
 		}
+		if e.Lead != 0 {
+			// The envelope's delay is not added. It is an estimate, and two nodes would raise each other's lead by its error.
+			p.config.Clock.Reach(time.UnixMilli(int64(e.Time) + int64(e.Lead)))
+		}
 		if e.Sent > p.age()-n.since+returnSlack {
 			releaseWatchers(e)
 		}

@@ -25,6 +25,7 @@ const (
 
 func (v *clusterView) updateRoster() {
 	v.Roster.Update(func() []health.Member { return v.gossiped().HealthMembers() }, v.now())
+	v.Roster.SetLead(v.actors.ClusterTime().Sub(v.now()))
 }
 
 // standing returns the roster's judgement of a member. One that only gossip lists is judged by its state.

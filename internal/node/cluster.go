@@ -209,6 +209,7 @@ func (n *Node) openRoster(c *Config) {
 		return
 	}
 	n.roster = roster.Open(filepath.Join(c.Store.Dir, roster.FileName), c.Log)
+	n.clock.Reach(n.now().Add(n.roster.Lead()))
 }
 
 // openDirectory loads the tenants' directories. In development mode they are on unless they were turned off.

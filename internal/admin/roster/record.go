@@ -20,6 +20,8 @@ type Record struct {
 	Began     time.Time   `json:"began"` // time of the first update
 	Entries   []Entry     `json:"members"`
 	Forgotten []Forgotten `json:"forgotten,omitempty"`
+	// LeadMs is about how far the members' fastest clock is ahead of this node's. It is not taken from another's record.
+	LeadMs int64 `json:"leadMs,omitempty"`
 }
 
 // Entry is a member in a record.

@@ -124,6 +124,20 @@ func (r *Roster) Update(listed func() []health.Member, now time.Time) {
 	r.change(func(record *Record) { record.update(listed(), r.filled.Load(), now.UTC()) })
 }
 
+// leadStep is the least change of the lead that is worth a write. No node restarts in less time.
+const leadStep = 100 * time.Millisecond
+
+// Lead returns what SetLead has recorded, in this run of the node or the last.
+func (r *Roster) Lead() time.Duration { return time.Duration(r.Record().LeadMs) * time.Millisecond }
+
+// SetLead records how far the cluster's clock is ahead of this node's. If all nodes restart, and the one with the fastest clock
+// comes late, the others' new writes would otherwise be dated before their last ones.
+func (r *Roster) SetLead(lead time.Duration) {
+	if (lead - r.Lead()).Abs() >= leadStep {
+		r.change(func(record *Record) { record.LeadMs = lead.Milliseconds() })
+	}
+}
+
 // Learn adds what another node knows about members that have gone.
 func (r *Roster) Learn(other *Record) { r.change(func(record *Record) { record.learn(other) }) }
 
@@ -137,7 +151,7 @@ func (r *Roster) change(apply func(*Record)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	old := r.Record()
-	next := &Record{Began: old.Began, Entries: slices.Clone(old.Entries), Forgotten: slices.Clone(old.Forgotten)}
+	next := &Record{Began: old.Began, Entries: slices.Clone(old.Entries), Forgotten: slices.Clone(old.Forgotten), LeadMs: old.LeadMs}
 	apply(next)
 	next.judge()
 	r.current.Store(next)
