@@ -144,7 +144,7 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 			// The envelope's delay is not added. It is an estimate, and two nodes would raise each other's lead by its error.
 			p.config.Clock.Reach(time.UnixMilli(int64(e.Time) + int64(e.Lead)))
 		}
-		if e.Sent > p.age()-n.since+returnSlack {
+		if e.Sent > p.age()-n.since {
 			releaseWatchers(e)
 		}
 		p.config.Node.Receive(n.member.ID, e)
@@ -163,9 +163,6 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 		}
 	}
 }
-
-// returnSlack is how long before a peer's return, in milliseconds, its states may have been sent and still be delivered.
-const returnSlack = 250
 
 // releaseWatchers replaces the states of an envelope that has waited out a partition by requests to register again. The
 // watchers would otherwise be shown each old state before the present one.

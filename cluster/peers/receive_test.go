@@ -268,7 +268,7 @@ func TestStatesFromBeforeAPeersReturnOnlyReleaseTheirWatchers(t *testing.T) {
 			sleep(30 * time.Second)
 			know(b, n[0])
 			b.Peers.receive(envelope(func(e *messages.Envelope) {
-				e.Seq, e.Sent, e.Notifies = 2, 1000, []*messages.Notify{{Version: 1, Endpoints: []uint32{7}}}
+				e.Seq, e.Sent, e.Notifies = 2, 29_900, []*messages.Notify{{Version: 1, Endpoints: []uint32{7}}}
 			}))
 			if got := b.seen().states; len(got) != 1 || got[0].Released != dropped || len(got[0].Endpoints) != 1 {
 				t.Errorf("dropped: %t; the node got %v", dropped, got)
