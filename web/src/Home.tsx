@@ -34,7 +34,7 @@ export function Home({ recorder, adminUrl }: { recorder: Recorder; adminUrl?: st
   const close = () => open(undefined);
   useStore(language);
   useEffect(() => setQuery(''), [address]);
-  if (address.has('board') && me.directory) return <Board closable />;
+  if (address.has('board') && me.directory) return <><Board closable /><Notices /></>;
   return (
     <>
       <TabStatus />

@@ -7,7 +7,7 @@ import { KeyBoard } from './board/unattended.js';
 import { Connection, ConnectionContext, server } from './connection.js';
 import { TimedClient } from './developer/latency.js';
 import { Home } from './Home.js';
-import { t } from './language/index.js';
+import { reasonOf, t } from './language/index.js';
 import { followIdleness } from './me/idle.js';
 import { route, pageAs } from './route.js';
 import { keepCompany, loadConfig, openSession, SessionError, type Config } from './session.js';
@@ -44,7 +44,7 @@ async function openHome(config: Config, login?: string): Promise<void> {
   });
   const recorder = new Recorder(client);
   client.log = (line) => recorder.note(line);
-  client.on('error', ({ message, retryAfterMs }) => trouble({ message, retryAfterMs })); // without the code, since no change has failed
+  client.on('error', (error) => trouble({ message: reasonOf(error), retryAfterMs: error.retryAfterMs })); // without the code, since no change has failed
   if (!config.development) {
     // A node does not say why it refuses a token. The session does, and it ends if the user is revoked or deactivated.
     client.on('state', ({ error }) => {

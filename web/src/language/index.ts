@@ -3,6 +3,7 @@
 import { SavedStore } from '../store.js';
 import { de } from './de.js';
 import { en, type Texts } from './en.js';
+import { causeOf, type Failure } from './errors.js';
 
 export const languages: Record<string, Texts> = { en, de };
 
@@ -44,3 +45,9 @@ export function t(name: TextName, values: Record<string, string | number> = {}):
     return typeof value === 'number' ? value.toLocaleString(locale) : value;
   });
 }
+
+/** Returns the cause of an error, to follow a colon. */
+export const reasonOf = (error: Failure): string => (error.code ? t(causeOf(error), { detail: error.message }) : error.message);
+
+/** Returns a sentence which says that something has failed, and why. */
+export const failureText = (error: Failure): string => t('failed', { reason: reasonOf(error) });

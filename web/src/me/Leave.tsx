@@ -4,11 +4,11 @@ import type { StoredLeave } from '@rollcall/sdk/schedule';
 import { useState } from 'preact/hooks';
 import { useConnection } from '../connection.js';
 import { daysAfter, leaveTimes, todayIn } from '../language/days.js';
-import { t } from '../language/index.js';
+import { failureText, t } from '../language/index.js';
 import { dayOrTime, returnText } from '../people/status.js';
 import { Dialog } from '../ui/Dialog.js';
 import { Icon } from '../ui/Icon.js';
-import { reasonOf, trouble } from '../ui/Notices.js';
+import { trouble } from '../ui/Notices.js';
 import { useViewer } from '../viewer.js';
 import { useEnsureZone } from './zone.js';
 
@@ -84,7 +84,7 @@ export function LeaveDialog({ onClose }: { onClose: () => void }) {
   };
   const submit = (event: Event) => {
     event.preventDefault();
-    save().then(onClose, (err: Error) => setError(t('failed', { reason: reasonOf(err) })));
+    save().then(onClose, (err: Error) => setError(failureText(err)));
   };
   return (
     <Dialog id="leave" title={t('enterLeave')} onClose={onClose}>

@@ -3,7 +3,7 @@
 import type { Plan } from '@rollcall/sdk/schedule';
 import { useState } from 'preact/hooks';
 import { useConnection, useLoaded, usePresence } from '../connection.js';
-import { t } from '../language/index.js';
+import { failureText, t } from '../language/index.js';
 import { when } from '../language/time.js';
 import { Dialog } from '../ui/Dialog.js';
 import { Icon } from '../ui/Icon.js';
@@ -62,7 +62,7 @@ function PlanDialog({ onLeave, onClose }: { onLeave(): void; onClose(): void }) 
   };
   return (
     <Dialog id="plan" title={t('planAhead')} onClose={onClose}>
-      <form class="fields" onSubmit={(event) => (event.preventDefault(), save(new FormData(event.currentTarget)).then(onClose, (err: Error) => setError(t('failed', { reason: err.message }))))}>
+      <form class="fields" onSubmit={(event) => (event.preventDefault(), save(new FormData(event.currentTarget)).then(onClose, (err: Error) => setError(failureText(err))))}>
         <label>{t('from')}<input type="datetime-local" required value={start} onInput={(event) => setStart(event.currentTarget.value)} /></label>
         <label>{t('to')}<input type="datetime-local" required value={end} onInput={(event) => setEnd(event.currentTarget.value)} /></label>
         <label class="whole">

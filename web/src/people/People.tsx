@@ -5,7 +5,7 @@ import { everybody } from '@rollcall/sdk/groups';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { plain } from '@rollcall/sdk/display';
 import { useClientState, useLoaded, usePresences } from '../connection.js';
-import { t } from '../language/index.js';
+import { reasonOf, t } from '../language/index.js';
 import { fragment } from '../route.js';
 import { SavedStore, useStore } from '../store.js';
 import { Icon } from '../ui/Icon.js';
@@ -92,7 +92,7 @@ export function People({ query, onQuery, onChoose }: { query: string; onQuery(qu
 
 /** Says why a list is empty. `filtered` is the text for a list that has people, but shows none. */
 export function Nobody({ roster: { error, loading, total, matching }, empty, filtered = t('nobodyMatches') }: { roster: Roster; empty: string; filtered?: string }) {
-  const text = error ? t('listFailed', { reason: error.message }) : loading || matching ? '' : total ? filtered : empty;
+  const text = error ? t('listFailed', { reason: reasonOf(error) }) : loading || matching ? '' : total ? filtered : empty;
   return <p class="nobody muted" aria-live="polite">{text}</p>;
 }
 

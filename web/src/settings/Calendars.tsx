@@ -2,7 +2,7 @@
 
 import { useEffect } from 'preact/hooks';
 import { useConnection, useLoaded } from '../connection.js';
-import { t } from '../language/index.js';
+import { failureText, t } from '../language/index.js';
 import { when } from '../language/time.js';
 import { useEnsureZone } from '../me/zone.js';
 import { Store, useStore } from '../store.js';
@@ -149,7 +149,7 @@ export function Calendars() {
   return (
     <section id="calendars">
       <h3>{t('calendars')}</h3>
-      <p class="muted small">{error ? t('failed', { reason: error.message }) : t('calendarsHint')}</p>
+      <p class="muted small">{error ? failureText(error) : t('calendarsHint')}</p>
       {connectors.some((c) => c.subject === 'teams' && c.state !== 'stopped') && <p class="hint small">{t('teamsRead')}</p>}
       {value && !reader && <p class="hint small">{t('noLinkReader')}</p>}
       <div role="status">{complaints(connectors).map((text) => <p key={text} class="trouble complaint small">{text}</p>)}</div>

@@ -3,7 +3,7 @@
 import type { WorkingHours } from '@rollcall/sdk/schedule';
 import { useEffect } from 'preact/hooks';
 import { useConnection, useLoaded } from '../connection.js';
-import { t } from '../language/index.js';
+import { failureText, t } from '../language/index.js';
 import { weekday } from '../language/time.js';
 import { allZones, browserZone, currentName, zoneText } from '../language/zones.js';
 import { Store, useStore } from '../store.js';
@@ -55,7 +55,7 @@ export function Hours() {
   return (
     <section>
       <h3>{t('workingHours')}</h3>
-      <p class="muted small">{error ? t('failed', { reason: error.message }) : t('workingHoursHint')}</p>
+      <p class="muted small">{error ? failureText(error) : t('workingHoursHint')}</p>
       {stored && (
         <form class="periods" onSubmit={(event) => (event.preventDefault(), save())}>
           {periods.map((period, i) => <PeriodFields period={period} onChange={(changed) => edit(changed ? periods.with(i, changed) : periods.toSpliced(i, 1))} />)}

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { useConnection, useLoaded } from '../connection.js';
-import { t } from '../language/index.js';
+import { failureText, t } from '../language/index.js';
 import { when } from '../language/time.js';
 import { Copyable } from '../ui/Controls.js';
 import { trouble } from '../ui/Notices.js';
@@ -38,7 +38,7 @@ export function Keys() {
   return (
     <section>
       <h3>{t('keys')}</h3>
-      <p class="muted small">{error ? t('failed', { reason: error.message }) : t('keysHint')}</p>
+      <p class="muted small">{error ? failureText(error) : t('keysHint')}</p>
       <ul class="items" id="keys">
         {keys.map((key) => (
           <li key={key.id}>

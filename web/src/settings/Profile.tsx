@@ -2,7 +2,7 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { useConnection, useLoaded, usePresence } from '../connection.js';
-import { t } from '../language/index.js';
+import { failureText, t } from '../language/index.js';
 import { allZones, browserZone, currentName, zoneText } from '../language/zones.js';
 import { Avatar } from '../ui/Avatar.js';
 import { clearTrouble, trouble } from '../ui/Notices.js';
@@ -11,8 +11,8 @@ import { useViewer } from '../viewer.js';
 interface Field {
   own?: string;
   provided?: string;
-  /** Reports the outcome of a write. `invalid` is the text for a value that is refused. */
-  save: (write: Promise<unknown>, invalid?: string) => void;
+  /** Reports the outcome of a write. */
+  save: (write: Promise<unknown>) => void;
 }
 
 export function Profile() {
@@ -24,7 +24,7 @@ export function Profile() {
     return profile;
   }, [me.person.timeZone]);
   const [status, setStatus] = useState('');
-  const save: Field['save'] = (write, invalid) => {
+  const save: Field['save'] = (write) => {
     clearTrouble();
     setStatus(t('saving'));
     write
@@ -32,9 +32,9 @@ export function Profile() {
         reload();
         setStatus(t('saved'));
       })
-      .catch((err: Error & { code?: string }) => {
+      .catch((err: Error) => {
         setStatus('');
-        trouble(invalid && err.code === 'bad_request' ? { message: invalid } : err);
+        trouble(err);
       });
   };
   return (
@@ -46,7 +46,7 @@ export function Profile() {
         </span>
       </div>
       <p class="muted small">
-        {error ? t('failed', { reason: error.message }) : t(me.listed ? 'profileHint' : 'noProfile')}
+        {error ? failureText(error) : t(me.listed ? 'profileHint' : 'noProfile')}
       </p>
       {value && me.listed && (
         <>
@@ -68,7 +68,7 @@ function Photo({ own, provided, save }: Field) {
   const upload = () => {
     const file = picker.current!.files?.[0];
     picker.current!.value = ''; // so that the same file can be chosen again
-    if (file) save(directory.setPhoto(file), t('notAPhoto'));
+    if (file) save(directory.setPhoto(file));
   };
   return (
     <div class="profile">
@@ -118,7 +118,7 @@ function Provided({
 
 function Phone({ own = '', provided, save }: Field) {
   const { directory } = useConnection();
-  const set = (phone: string) => save(directory.setPhone(phone), t('notAPhone'));
+  const set = (phone: string) => save(directory.setPhone(phone));
   if (provided) return <Provided label={t('phone')} value={provided} own={own} onRemove={() => set('')} />;
   return (
     <label>

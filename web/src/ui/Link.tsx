@@ -3,11 +3,13 @@
 import type { State } from '@rollcall/sdk';
 import { useMemo } from 'preact/hooks';
 import { useClientState, useConnection } from '../connection.js';
-import { t } from '../language/index.js';
+import { reasonOf, t } from '../language/index.js';
 import { useNow, when } from '../language/time.js';
 import { useStore } from '../store.js';
 
-const reason = ({ error }: State) => (error?.code === 'ended' || error?.closeCode === 1000 ? t('signedOut') : error?.message ?? '');
+const CLOSED_BY_OPERATOR = 4403; // a close code, unless it comes with a refusal
+
+const reason = ({ error }: State) => (!error || error.closeCode === 1000 ? t('signedOut') : error.closeCode === CLOSED_BY_OPERATOR && error.code === 'no_answer' ? t('closedByOperator') : reasonOf(error));
 
 function linkWords(state: State, connects: number): string {
   switch (state.status) {

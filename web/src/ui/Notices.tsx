@@ -1,7 +1,8 @@
 // Errors and news at the foot of the page, above dialogs too.
 
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { t, type TextName } from '../language/index.js';
+import type { Failure } from '../language/errors.js';
+import { failureText, t } from '../language/index.js';
 import { when } from '../language/time.js';
 import { Store, useStore } from '../store.js';
 import { Icon } from './Icon.js';
@@ -30,14 +31,6 @@ export function announce(text: string): (replacement: string) => void {
   };
 }
 
-const causes: Record<string, TextName | undefined> = {
-  rate_limited: 'causeRate', forbidden: 'causeRights', bad_note: 'causeNote', bad_duration: 'causeTime',
-  overloaded: 'causeBusy', timeout: 'causeBusy', moved: 'causeBusy', closing: 'causeBusy',
-};
-
-/** Returns the cause of an error in the page's language. One without a code is the page's own. */
-export const reasonOf = ({ code, message }: { code?: string; message: string }): string => (code ? t(causes[code] ?? 'causeOther', { detail: message }) : message);
-
 /** Shows news for a while. */
 export function mention(text: string): void {
   const notice = { text };
@@ -46,10 +39,10 @@ export function mention(text: string): void {
 }
 
 /** Shows an error for a while. That of an unanswered change stays, because it comes when the user may have looked away. */
-export function trouble({ code, message, retryAfterMs = 0 }: { code?: string; message: string; retryAfterMs?: number }): void {
+export function trouble({ code, message, retryAfterMs = 0 }: Failure & { retryAfterMs?: number }): void {
   if (code === 'no_answer') return add({ text: t('changeLost'), error: true });
   const again = retryAfterMs > 60_000 ? ` ${t('tryAgainAt', { time: when(Date.now() + retryAfterMs) })}` : '';
-  const notice = { text: t('failed', { reason: reasonOf({ code, message }) }) + again, error: true };
+  const notice = { text: failureText({ code, message }) + again, error: true };
   add(notice);
   setTimeout(dismiss, ERROR_TIME, notice);
 }
@@ -69,14 +62,24 @@ export function whileSaving<T>(change: Promise<T>, connected: boolean): Promise<
   });
 }
 
+/** The places that can show notices: the page, and then each open dialog. */
+const places = new Store<object[]>([]);
+
+/** A modal dialog makes all else inert, even what is drawn above it. So each dialog has its own, and the topmost shows them. */
 export function Notices() {
-  const shown = useStore(notices);
   const ref = useRef<HTMLDivElement>(null);
+  const all = useStore(notices);
+  const shown = useStore(places).at(-1) === ref ? all : [];
   useLayoutEffect(() => {
-    // Opening the popover anew puts it above a dialog that was opened later.
+    const inDialog = !!ref.current!.closest('dialog');
+    places.set(inDialog ? [...places.value, ref] : [ref, ...places.value]);
+    return () => places.set(places.value.filter((place) => place !== ref));
+  }, []);
+  useLayoutEffect(() => {
+    // Opening the popover anew puts it above a panel that was opened later.
     ref.current!.togglePopover(false);
     ref.current!.togglePopover(shown.length > 0);
-  }, [shown]);
+  }, [all, shown.length]);
   return (
     <div class="notices" popover="manual" ref={ref}>
       {shown.map((notice) => (

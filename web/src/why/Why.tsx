@@ -4,7 +4,7 @@ import type { Explanation } from '@rollcall/sdk';
 import type { Person } from '@rollcall/sdk/directory';
 import { useState } from 'preact/hooks';
 import { useConnection, useLoaded, usePresence } from '../connection.js';
-import { t } from '../language/index.js';
+import { failureText, t } from '../language/index.js';
 import { when } from '../language/time.js';
 import { typingEnded } from '../people/roster.js';
 import { statusText } from '../people/status.js';
@@ -33,7 +33,7 @@ export function Why({ viewer, recorder, onClose }: { viewer?: Person; recorder: 
       <Dialog id="why" title={t('whyTitle')} tools={report} onClose={onClose}>
         <div class="answer">
           <Sign presence={explanation?.presence} />
-          <p id="why-summary" aria-live="polite">{error ? t('failed', { reason: error.message }) : value ? summary(value.explanation, value.past, me.person.timeZone) : t('asking')}</p>
+          <p id="why-summary" aria-live="polite">{error ? failureText(error) : value ? summary(value.explanation, value.past, me.person.timeZone) : t('asking')}</p>
         </div>
         {value && <Reasons {...value} viewer={viewer} />}
         {explanation && <Timeline explanation={explanation} at={at} onPick={setAt} />}
