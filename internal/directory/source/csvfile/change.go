@@ -11,6 +11,7 @@ import (
 
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/source/intake"
+	"rollcall/internal/directory/source/namedteams"
 	"rollcall/presence"
 )
 
@@ -31,9 +32,8 @@ type Import struct {
 	// present holds the users that the file names. If a row gives an existing entry a new user id, it holds the old id
 	// too.
 	present map[presence.UserID]bool
-	members map[string]*roster // by group id
-	order   []string           // the ids of the groups in members, in order of appearance
-	ids     map[string]string  // group ids by name
+	teams   *namedteams.Teams
+	ids     map[string]string // group ids by name
 
 	selected selection
 	losses   intake.Losses
@@ -45,23 +45,17 @@ type Import struct {
 	expired       directory.Mentions // people whom the file would let in after their leaving date
 }
 
-// roster collects the changes to one group.
-type roster struct {
-	directory.Members
-	name string // empty if the file does not mention the group
-	gone int    // members whose entries are removed or moved
-}
-
 // Import compares the file with the directory. A field for which the file has no column keeps its value. If maxRemovals
 // is not 0, the change also removes the people whom an earlier file listed and this one does not. Import fails if there
 // are more than maxRemovals of those.
 func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
-	if err := f.keepMemberOf(s); err != nil {
+	teams := namedteams.New(s)
+	if err := f.keepMemberOf(s, teams); err != nil {
 		return nil, err
 	}
 	m := &Import{
 		Skipped: f.skipped, Warnings: slices.Clone(f.warnings),
-		file: f, before: s, present: map[presence.UserID]bool{}, members: map[string]*roster{}, ids: map[string]string{},
+		file: f, before: s, present: map[presence.UserID]bool{}, teams: teams, ids: map[string]string{},
 	}
 	if err := m.selectGroups(); err != nil {
 		return nil, err
@@ -98,15 +92,14 @@ func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 		}
 		for _, p := range m.Missing {
 			m.Change.Leavers = append(m.Change.Leavers, p.User)
-			for _, id := range s.GroupIDsOf(p.User) {
-				m.roster(id).gone++
-			}
+			m.teams.Remove(p.User)
 		}
 	}
 	if m.Losses = m.losses.Large(); intake.Most(m.teamless, active) {
 		m.Losses = append(m.Losses, intake.Describe("teams", m.teamless, active))
 	}
-	return m, m.addGroups()
+	m.addGroups()
+	return m, nil
 }
 
 func (m *Import) warnOfStates() {
@@ -191,6 +184,7 @@ func (m *Import) replace(one *row, p directory.Person, old *directory.Person, ex
 		m.KeptOut.Add(&p)
 	}
 	m.present[p.User] = true
+	m.teams.Move(old.User, p.User)
 	m.Change.People, m.numbers = append(m.Change.People, p), append(m.numbers, one.number)
 	c, groups := m.file.columns, one.groups
 	if !c.groupsByColumn && !c.groupsByDept || c.groupsByColumn && one.lacks(fieldGroups) || c.groupsByDept && one.lacks(fieldDepartment) {
@@ -200,7 +194,7 @@ func (m *Import) replace(one *row, p directory.Person, old *directory.Person, ex
 		groups = followDepartment(groups, &p, old)
 	}
 	current := m.before.GroupIDsOf(old.User)
-	if m.setGroups(p.User, current, groups); !p.Inactive && len(groups) == 0 && slices.ContainsFunc(current, m.isFromFile) {
+	if m.setGroups(&p, current, groups); !p.Inactive && len(groups) == 0 && slices.ContainsFunc(current, m.teams.Has) {
 		m.teamless++
 	}
 }
@@ -283,72 +277,6 @@ func (c *columns) keepOthers(p, old *directory.Person) {
 			p.SourceID = old.SourceID
 		}
 	}
-}
-
-func (m *Import) roster(id string) *roster {
-	r := m.members[id]
-	if r == nil {
-		r = &roster{Members: directory.Members{Group: id}}
-		m.members[id], m.order = r, append(m.order, id)
-	}
-	return r
-}
-
-// setGroups makes u a member of the named groups, and removes u from all other groups that were imported from a file.
-func (m *Import) setGroups(u presence.UserID, current, names []string) {
-	wanted := make(map[string]bool, len(names))
-	for _, name := range names {
-		if id := m.idOf(name); m.selected.has(id) && !wanted[id] {
-			r := m.roster(id)
-			wanted[id], r.name, r.Add = true, cmp.Or(r.name, name), append(r.Add, u)
-		}
-	}
-	for _, id := range current {
-		if !wanted[id] {
-			r := m.roster(id)
-			r.Remove = append(r.Remove, u)
-		}
-	}
-}
-
-// addGroups adds the groups and their members to the change. A group that was imported from a file is deleted when its
-// last member leaves.
-func (m *Import) addGroups() error {
-	emptied, members := 0, 0 // not counting the groups of people whose removal the operator has allowed
-	for _, id := range m.order {
-		r := m.members[id]
-		if r.name != "" {
-			if g, _ := m.before.Group(id); g.Members > len(r.Add)+len(r.Remove) && strings.EqualFold(g.Name, r.name) {
-				r.name = g.Name // a few rows do not respell a whole team
-			}
-			m.Change.Groups = append(m.Change.Groups, directory.Group{ID: id, Name: r.name, Source: directory.CSV, Extra: m.selected.mark()})
-			m.Change.Members = append(m.Change.Members, r.Members)
-			continue
-		}
-		if !m.isFromFile(id) {
-			continue
-		}
-		all, err := m.before.People(directory.Query{Group: id, Inactive: true, Limit: 1, Count: true})
-		switch {
-		case err != nil:
-			return err
-		case all.Total == len(r.Remove)+r.gone:
-			m.Change.DeleteGroups = append(m.Change.DeleteGroups, id)
-			emptied, members = emptied+min(len(r.Remove), 1), members+len(r.Remove)
-		default:
-			m.Change.Members = append(m.Change.Members, r.Members)
-		}
-	}
-	all, err := m.before.Groups(directory.GroupQuery{Source: directory.CSV, Limit: 1, Count: true})
-	if intake.MostTeams(emptied, all.Total, members) {
-		m.Losses = append(m.Losses, fmt.Sprintf("%d of %d teams", emptied, all.Total))
-	}
-	return err
-}
-
-func (m *Import) isFromFile(group string) bool {
-	g, _ := m.before.Group(group)
-	return g.Source == directory.CSV
 }
 
 // Locate rewrites an error of the directory about Change, so that it names the row and column of the file.

@@ -8,12 +8,10 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"rollcall/internal/directory"
+	"rollcall/internal/directory/source/intake"
+	"rollcall/internal/directory/source/namedteams"
 	"rollcall/presence"
 )
-
-func (f *File) groupID(name string) string {
-	return directory.GroupID(f.tenant, directory.CSV, "name:"+strings.ToLower(name))
-}
 
 // commasSeparate reports whether commas separate the groups in a cell. The whole column decides that.
 func (f *File) commasSeparate() bool {
@@ -70,9 +68,9 @@ func cleanGroups(names []string, clean map[string]string) ([]string, error) {
 }
 
 // keepMemberOf makes the groups of the file from its column memberOf, if the operator has selected teams of s from it.
-func (f *File) keepMemberOf(s *directory.Snapshot) error {
+func (f *File) keepMemberOf(s *directory.Snapshot, teams *namedteams.Teams) error {
 	c := f.columns
-	if !c.unaskedGroups || c.groupsByColumn || s.Counts().Groups == 0 || !f.namesSelectedTeamOf(s) {
+	if !c.unaskedGroups || c.groupsByColumn || len(teams.Selected()) == 0 || !f.namesSelectedTeamOf(s, teams) {
 		return nil
 	}
 	c.groupsByColumn, c.groupsByDept = true, false
@@ -82,7 +80,7 @@ func (f *File) keepMemberOf(s *directory.Snapshot) error {
 }
 
 // namesSelectedTeamOf reports whether the groups column names a selected team of s that was not made from a department.
-func (f *File) namesSelectedTeamOf(s *directory.Snapshot) bool {
+func (f *File) namesSelectedTeamOf(s *directory.Snapshot, teams *namedteams.Teams) bool {
 	commas, seen := f.commasSeparate(), map[string]bool{}
 	for i := 0; i < len(f.rows) && len(seen) <= maxSpellings; i++ {
 		for _, name := range groupNames(f.rows[i].groupsCell, commas) {
@@ -90,15 +88,54 @@ func (f *File) namesSelectedTeamOf(s *directory.Snapshot) bool {
 				continue
 			}
 			seen[name], name = true, norm.NFC.String(name)
-			if g, _ := s.Group(f.groupID(name)); g.Extra != selectedMark { // a missing group has no mark either
+			if g, _ := s.Group(teams.ID(name)); g.Extra != namedteams.SelectedMark { // a missing group has no mark either
 				continue
 			}
 			inDepartment := func(p directory.Person) bool { return strings.EqualFold(p.Department, name) }
-			page, err := s.People(directory.Query{Group: f.groupID(name), Inactive: true, Limit: 1, Match: inDepartment})
+			page, err := s.People(directory.Query{Group: teams.ID(name), Inactive: true, Limit: 1, Match: inDepartment})
 			if err == nil && len(page.Items) == 0 {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// setGroups makes p a member of the named groups, and removes p from all other groups that were imported from a file.
+func (m *Import) setGroups(p *directory.Person, current, names []string) {
+	wanted := make(map[string]bool, len(names))
+	for _, name := range names {
+		switch id := m.idOf(name); {
+		case wanted[id]:
+		case m.selected.has(id):
+			wanted[id] = true
+			m.teams.Join(p, id, name)
+		case len(m.file.options.OnlyGroups) == 0 && name == p.Department && !m.teams.Has(id):
+			// A selected department may have a new name. Other groups that are left out may be secret.
+			wanted[id] = true
+			m.teams.Offer(p, id, name)
+		}
+	}
+	for _, id := range current {
+		if !wanted[id] {
+			m.teams.Leave(p.User, id)
+		}
+	}
+}
+
+// addGroups adds the groups and their members to the change.
+func (m *Import) addGroups() {
+	outcome := m.teams.AddTo(&m.Change, m.selected.mark())
+	if intake.MostTeams(outcome.Emptied, m.teams.Stored(), outcome.Members) {
+		m.Losses = append(m.Losses, fmt.Sprintf("%d of %d teams", outcome.Emptied, m.teams.Stored()))
+	}
+	for _, r := range outcome.Renamed {
+		if len(m.selected) > 0 {
+			m.selected[m.idOf(r.To)] = true
+		}
+	}
+	if n := len(outcome.Renamed); n > 0 {
+		first := outcome.Renamed[0]
+		m.Warnings = append(m.Warnings, fmt.Sprintf("Teams that get another name, and keep their wall displays: %d, such as %q to %q.", n, first.From, first.To))
+	}
 }

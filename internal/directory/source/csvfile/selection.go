@@ -6,14 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/unicode/norm"
-
-	"rollcall/internal/directory"
+	"rollcall/internal/directory/source/namedteams"
 )
-
-// selectedMark is the Extra of a group that the operator has selected by name. A later import that says nothing about
-// groups keeps to the marked ones, or it would show everybody the groups that were left out on purpose.
-const selectedMark = `{"selected":true}`
 
 // Group is a group that a file names.
 type Group struct {
@@ -31,7 +25,7 @@ func (s selection) mark() string {
 	if len(s) == 0 {
 		return ""
 	}
-	return selectedMark
+	return namedteams.SelectedMark
 }
 
 // selectGroups sets m.selected. It returns an error if the file has none of the named groups.
@@ -39,11 +33,12 @@ func (m *Import) selectGroups() error {
 	f := m.file
 	m.selected = selection{}
 	if len(f.options.OnlyGroups) == 0 {
-		return m.keepSelection()
+		m.keepSelection()
+		return nil
 	}
 	named := m.groupsByID()
 	for _, name := range f.options.OnlyGroups {
-		id := f.groupID(norm.NFC.String(strings.TrimSpace(name)))
+		id := m.teams.ID(strings.TrimSpace(name))
 		if named[id] == nil {
 			m.Warnings = append(m.Warnings, fmt.Sprintf("The file has no group %.64q.", name))
 			continue
@@ -57,26 +52,22 @@ func (m *Import) selectGroups() error {
 }
 
 // keepSelection repeats the selection of an earlier import, unless the operator has named a source of groups.
-func (m *Import) keepSelection() error {
+func (m *Import) keepSelection() {
 	if cmp.Or(m.file.options.Groups, "auto") != "auto" || len(m.file.Layout.GroupsFrom) == 0 {
-		return nil
+		return
 	}
-	stored, err := m.before.Groups(directory.GroupQuery{Source: directory.CSV})
-	for _, g := range stored.Items {
-		if g.Extra == selectedMark {
-			m.selected[g.ID] = true
-		}
+	for _, id := range m.teams.Selected() {
+		m.selected[id] = true
 	}
 	if len(m.selected) > 0 {
 		m.Warnings = append(m.Warnings, "Only the teams that were selected in an earlier import are taken. To take all, choose their source with --groups.")
 	}
-	return err
 }
 
-// idOf caches File.groupID.
+// idOf caches Teams.ID.
 func (m *Import) idOf(name string) string {
 	if m.ids[name] == "" {
-		m.ids[name] = m.file.groupID(name)
+		m.ids[name] = m.teams.ID(name)
 	}
 	return m.ids[name]
 }
