@@ -91,8 +91,8 @@ func (r *reading) keyedCalendar() (presence.Mutation, error) {
 	return m, err
 }
 
-// entries keeps the valid entries and records the problems of the others in r.Refused. The stored calendar is replaced
-// even if no entry is valid, because its meetings may have been cancelled.
+// entries keeps the valid entries and records the problems of the others in r.Refused. It fails if there are only invalid
+// ones, because such a calendar says nothing about the user.
 func (r *reading) entries() (presence.Calendar, error) {
 	if r.Entries == nil {
 		if err := r.Lost("entries"); err != nil {
@@ -117,6 +117,9 @@ func (r *reading) entries() (presence.Calendar, error) {
 	}
 	if left > maxRefused {
 		r.Refused = append(r.Refused, fmt.Sprintf("and %d more", left-maxRefused))
+	}
+	if len(c.Entries) == 0 && len(r.Entries) > 0 {
+		return c, messages.ErrBadRequest.With("no entry can be read, so the stored calendar stays: " + r.Refused[0])
 	}
 	return c, nil
 }

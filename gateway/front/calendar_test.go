@@ -1,6 +1,7 @@
 package front
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -77,10 +79,16 @@ func calendarOf(t *testing.T, entries string) (*Source, presence.Calendar) {
 	return s, m.Value.(presence.Calendar)
 }
 
-func TestCalendarWithoutValidEntriesIsEmptied(t *testing.T) {
+func TestCalendarWithoutValidEntriesIsRefused(t *testing.T) {
 	for e, want := range unusable {
-		if s, c := calendarOf(t, "["+e+"]"); len(c.Entries) != 0 || len(s.Refused) != 1 || !strings.HasPrefix(s.Refused[0], "entries[0]"+want) {
-			t.Errorf("%s: %v, refused %q", e, c.Entries, s.Refused)
+		for _, source := range []string{`"calendar"`, `"calendar","key":"work"`, `"keyedCalendar","key":"work"`} {
+			s := &Source{}
+			if err := Decode([]byte(`{"source":`+source+`,"entries":[`+e+`,{}]}`), s); err != nil {
+				t.Fatal(err)
+			}
+			if _, _, err := apply(s, Origin{}); !errors.Is(err, messages.ErrBadRequest) || !strings.Contains(err.Error(), "entries[0]"+want) {
+				t.Errorf("%s with %s: %v", source, e, err)
+			}
 		}
 	}
 	if _, c := calendarOf(t, "[]"); len(c.Entries) != 0 {

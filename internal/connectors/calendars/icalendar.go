@@ -29,6 +29,8 @@ type Reader struct {
 	options ical.Options
 	entries []client.Entry
 	skipped int
+	usable  bool          // some event was readable
+	refused bool          // some document was not
 	first   *ical.Problem // the first skipped event, or else the first problem
 }
 
@@ -47,8 +49,10 @@ const mergeAbove = 50_000
 func (r *Reader) Read(document []byte) error {
 	result, err := ical.Read(document, r.options)
 	if err != nil {
+		r.refused = true
 		return err
 	}
+	r.usable = r.usable || result.Readable > 0
 	for _, o := range result.Occurrences {
 		r.entries = appendEntry(r.entries, o.Class, o.Start, o.End)
 	}
@@ -66,8 +70,11 @@ func (r *Reader) Read(document []byte) error {
 	return nil
 }
 
+// ErrUnreadable is returned for a calendar that has events, but no readable one. The published calendar then stays.
+var ErrUnreadable = errors.New("no event of the calendar can be read")
+
 // Reading returns the collected entries, with a warning that names the first skipped event.
-func (r *Reader) Reading() *Reading {
+func (r *Reader) Reading() (*Reading, error) {
 	reading := &Reading{Entries: r.entries}
 	switch {
 	case r.first == nil:
@@ -76,5 +83,11 @@ func (r *Reader) Reading() *Reading {
 	default:
 		reading.Warning = errors.New(r.first.String())
 	}
-	return reading
+	switch {
+	case !r.usable && r.skipped > 0:
+		return nil, fmt.Errorf("%w: %w", ErrUnreadable, reading.Warning)
+	case !r.usable && r.refused:
+		return nil, ErrUnreadable
+	}
+	return reading, nil
 }

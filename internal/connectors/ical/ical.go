@@ -51,6 +51,8 @@ type Result struct {
 	Problems []Problem
 	// Skipped is the number of skipped events, including those for which Problems has no room.
 	Skipped int
+	// Readable is the number of single events and series that were not skipped, in the window or not.
+	Readable int
 }
 
 // Occurrence is a single event, one instance of a series, or a free-busy period.
@@ -100,7 +102,10 @@ func Read(data []byte, o Options) (Result, error) {
 	}
 	r := newReader(o, len(data))
 	for _, series := range r.groupByUID(events) {
-		r.addSeries(series)
+		skipped := r.result.Skipped
+		if r.addSeries(series); r.result.Skipped == skipped {
+			r.result.Readable++
+		}
 		if r.budget.file < 0 || len(r.result.Occurrences) > r.maxInFile {
 			return Result{}, ErrTooComplex
 		}

@@ -90,7 +90,10 @@ func (s *source) read(ctx context.Context, w calendars.Window, r calendars.Reque
 		}
 		unreadable += n
 	}
-	reading := reader.Reading()
+	reading, err := reader.Reading()
+	if err != nil {
+		return nil, err
+	}
 	if reading.State = next; unreadable > 0 {
 		reading.Warning = errors.Join(reading.Warning, fmt.Errorf("events that were skipped because they are not iCalendar data: %d", unreadable))
 	}

@@ -106,10 +106,14 @@ func (s *source) readEvents(ctx context.Context, w calendars.Window, owner *cale
 				reading.Entries = append(reading.Entries, s.Entries(e)...)
 			}
 		}
+		events += len(page.Items)
+		if page.NextPageToken == "" && skipped > 0 && skipped == events {
+			return nil, calendars.ErrUnreadable
+		}
 		if page.NextPageToken == "" {
 			return reading, nil
 		}
-		if events += len(page.Items); events >= maxEvents {
+		if events >= maxEvents {
 			return nil, fmt.Errorf("the calendar has more than %d events", maxEvents)
 		}
 		query.Set("pageToken", page.NextPageToken)

@@ -148,7 +148,9 @@ func (s *source) get(ctx context.Context, w calendars.Window, r calendars.Reques
 		if err := reader.Read(body); err != nil {
 			return err
 		}
-		reading = reader.Reading()
+		if reading, err = reader.Reading(); err != nil {
+			return err
+		}
 		reading.State = next
 		return nil
 	})

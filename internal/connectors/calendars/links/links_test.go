@@ -87,6 +87,20 @@ func TestLinkIsReadUntilItIsRemoved(t *testing.T) {
 	r.AwaitProblem("ada", "none")
 }
 
+func TestCalendarWithoutAReadableEventChangesNothing(t *testing.T) {
+	t.Parallel()
+	h := newHost(t, text(calendartest.Document(calendartest.Event("a", base, 9, 10))))
+	r := start(t, h.URL+secretPath)
+	r.AwaitCalendar("ada/link-1", "Meeting 9..10")
+	h.serve(text(calendartest.Document("BEGIN:VEVENT\r\nUID:a\r\nDTSTART:tomorrow\r\nEND:VEVENT\r\n")))
+	r.AwaitProblem("ada", "no event of the calendar can be read")
+	if r.Publishes() != 1 {
+		t.Errorf("%d publishes", r.Publishes())
+	}
+	h.serve(text(calendartest.Document()))
+	r.AwaitCalendar("ada/link-1", "empty")
+}
+
 func TestConditionalRequests(t *testing.T) {
 	t.Parallel()
 	for _, header := range []string{"ETag", "Last-Modified"} {

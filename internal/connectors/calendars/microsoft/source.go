@@ -47,6 +47,9 @@ func (s *source) read(ctx context.Context, w calendars.Window, r calendars.Reque
 		return nil, err
 	}
 	events, kept := eventsOf(items), &memory{}
+	if len(events) == 0 && len(items) > 0 {
+		return nil, calendars.ErrUnreadable
+	}
 	if r.Last != nil {
 		*kept = *r.Last.State.(*memory)
 	}
