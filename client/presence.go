@@ -25,7 +25,7 @@ type Presence struct {
 	Stale        bool      // set by Client.Presence while disconnected; the state may be out of date
 
 	OutsideWorkingHours bool          // the user has set [WorkingHours], and the time is outside them
-	BackAt              time.Time     // when out of office ends or work begins; zero if unknown or hidden
+	BackAt              time.Time     // when the user is expected back at work; zero if unknown or hidden
 	BackOn              presence.Date // the user's day that begins then, after leave in whole days; otherwise 0
 }
 

@@ -23,8 +23,8 @@ type ItemJSON struct {
 	UserName     string        `json:"userName,omitempty"` // set if the reader asked for the user by name
 
 	OutsideWorkingHours bool   `json:"outsideWorkingHours,omitempty"`
-	BackAt              string `json:"backAt,omitempty"` // when out of office ends or work begins
-	BackOn              string `json:"backOn,omitempty"` // the user's day that begins then, after leave in whole days
+	BackAt              string `json:"backAt,omitempty"` // when the user is expected back at work
+	BackOn              string `json:"backOn,omitempty"` // the working day that begins then, after an absence in whole days
 }
 
 // OOFJSON is present in an item while the user is out of office.

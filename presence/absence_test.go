@@ -114,17 +114,95 @@ func TestReturnFromLeave(t *testing.T) {
 func TestLeaveInDaysBridgesAWeekendAndHidesAnEarlierLocation(t *testing.T) {
 	d := newDiary(t)
 	d.put(LocationKey(Manual), Location{Type: LocationOffice}, "31 00:00")
-	for _, week := range [][2]string{{"12 00:00", "17 00:00"}, {"19 00:00", "22 00:00"}} {
-		leave := d.out(week[0], week[1], false)
-		leave.Entries[0].FirstDay, leave.Entries[0].LastDay = DateOf(d.at(week[0])), DateOf(d.at(week[1]))-1
-		d.put(LeaveKey(week[0][:2]), leave, week[1])
-	}
+	d.days("12", "16")
+	d.days("19", "21")
 	d.shows("11 12:00 Offline Office", "12 00:00 OutOfOffice, back 22 00:00")
 	if s, _ := Aggregate(&d.Record, d.at("13 10:00"), DefaultRules); s.Public().BackOn.String() != "2026-10-22" {
 		t.Errorf("back on %v", s.BackOn)
 	}
 	d.apply("20 09:00", Mutation{Key: LocationKey(Manual), Value: Location{Type: LocationRemote}})
 	d.shows("20 09:00 OutOfOffice Remote, back 22 00:00", "22 00:00 Offline Remote")
+}
+
+// days enters leave from the start of one day of the month through another.
+func (d *diary) days(first, last string) {
+	end := d.at(last+" 00:00").AddDate(0, 0, 1)
+	leave := d.out(first+" 00:00", d.text(end), false)
+	leave.Entries[0].FirstDay, leave.Entries[0].LastDay = DateOf(d.at(first+" 00:00")), DateOf(end)-1
+	d.put(LeaveKey(first), leave, d.text(end))
+}
+
+func TestAbsenceInDaysReturnsOnAWorkingDay(t *testing.T) {
+	hidden := func(from, to time.Weekday) func(*diary) {
+		return func(d *diary) { d.works(false, shifts(from, to, 7, 8, 0)...) }
+	}
+	also := func(from, to string) func(*diary) {
+		return func(d *diary) { d.put(KeyedCalendarKey("work"), d.out(from, to, false), to) }
+	}
+	for name, c := range map[string]struct {
+		last  string
+		setup func(*diary)
+		want  string
+	}{
+		"through Thursday":            {"15", func(*diary) {}, "16 00:00 2026-10-16"},
+		"through Friday":              {"16", func(*diary) {}, "19 00:00 2026-10-19"},
+		"through Saturday":            {"17", func(*diary) {}, "19 00:00 2026-10-19"},
+		"over the end of summer time": {"23", func(*diary) {}, "26 00:00 2026-10-26"},
+		"without a time zone":         {"16", func(d *diary) { d.Zone = nil }, "19 00:00 2026-10-19"},
+		"hours that are hidden":       {"16", hidden(time.Monday, time.Friday), "19 00:00 2026-10-19"},
+		"a week from Sunday":          {"15", hidden(time.Sunday, time.Thursday), "18 00:00 2026-10-18"},
+		"work on Saturday":            {"16", hidden(time.Tuesday, time.Saturday), "17 00:00 2026-10-17"},
+		"hours that are shown":        {"16", func(d *diary) { d.works(true, officeWeek()...) }, "19 09:00 "},
+		"more leave after days off":   {"14", func(d *diary) { hidden(time.Monday, time.Wednesday)(d); d.days("19", "19") }, "20 00:00 2026-10-20"},
+		"an errand on Saturday":       {"16", also("17 10:00", "17 12:00"), "19 00:00 2026-10-19"},
+		"a calendar until Monday":     {"16", also("19 00:00", "19 12:00"), "19 12:00 "},
+		"a calendar through Friday":   {"13", also("14 00:00", "17 00:00"), "19 00:00 2026-10-19"},
+	} {
+		d := newDiary(t)
+		d.Zone = d.zone
+		d.days("12", c.last)
+		c.setup(d)
+		s, _ := Aggregate(&d.Record, d.at("12 10:00"), DefaultRules)
+		if got := d.text(time.Unix(int64(s.BackAt), 0)) + " " + s.BackOn.String(); got != c.want {
+			t.Errorf("%s: back %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestLeaveInDaysMovesToTheZoneThatIsShown(t *testing.T) {
+	d := newDiary(t)
+	d.days("12", "14")
+	d.leave("20 08:00", "20 12:00")
+	now := d.at("02 00:00")
+	d.zone = loadZone(t, "Pacific/Auckland")
+	d.works(false, officeWeek()...)
+	if moved := d.MovedLeave(now); len(moved) != 0 {
+		t.Fatalf("the zone of hidden hours has moved %+v", moved)
+	}
+	d.works(true, officeWeek()...)
+	for _, name := range []string{"Pacific/Auckland", "America/Lima"} {
+		d.zone = loadZone(t, name)
+		moved := d.MovedLeave(now)
+		if len(moved) != 1 || moved[0].Expires != d.at("15 00:00").UnixMilli() || moved[0].Value.(KeyedCalendar).Entries[0].Start != d.at("12 00:00").UnixMilli() {
+			t.Errorf("%s: moved %+v", name, moved)
+		}
+		d.Zone = loadZone(t, "America/Lima") // the directory goes first
+	}
+}
+
+func TestAppearingOfflineHidesEveryAbsence(t *testing.T) {
+	d := newDiary(t)
+	vacation := d.out("19 00:00", "22 00:00", false)
+	vacation.Entries[0].Message = "In Rome"
+	d.put(KeyedCalendarKey("link"), vacation, "22 00:00")
+	d.put(CalendarKey, vacation.Calendar, "22 00:00")
+	d.put(LocationKey(Manual), Location{Type: LocationTimeOff}, "22 00:00")
+	d.put(LocationKey(Scheduled), Location{Type: LocationOffice}, "22 00:00")
+	d.put(PreferredKey, Preferred{Availability: Offline, Activity: ActOffWork}, "20 00:00")
+	if s, _ := Aggregate(&d.Record, d.at("19 10:00"), DefaultRules); s.Public() != (State{Availability: Offline, Activity: ActOffline}) {
+		t.Errorf("others see %+v", s.Public())
+	}
+	d.shows("19 10:00 Offline", "20 00:00 OutOfOffice TimeOff, back 22 00:00")
 }
 
 func TestUnknownEndGivesNoReturn(t *testing.T) {

@@ -24,8 +24,8 @@ type State struct {
 	Location           Location
 	LocationSource     Source
 	Forced             bool   // a preferred presence is in force; shown to the user only
-	BackOn             Date   // the user's day that begins at BackAt, after leave in whole days; otherwise 0
-	BackAt             uint32 // when out of office ends or work begins, or 0 if viewers may not know. In Unix seconds, to keep State small.
+	BackOn             Date   // the working day that begins at BackAt, after an absence in whole days; otherwise 0
+	BackAt             uint32 // when the user is expected back at work, or 0 if viewers may not know. In Unix seconds, to keep State small.
 	ForcedUntil        int64  // expiry of the preferred presence in Unix milliseconds, or 0 for never; shown to the user only
 	Basis              Basis  // Aggregate leaves it zero; see [Record.Basis]. Not public.
 }
@@ -125,6 +125,7 @@ type view struct {
 	preferred, note, calendar  Element
 	calendars                  calendars
 	hours                      WorkingHours
+	zone                       *time.Location // see Record.shownZone
 	agreed                     bool
 	hasLeave                   bool
 	hasKept                    bool // the preferred presence or a plan is shown without a device
@@ -137,7 +138,6 @@ type view struct {
 	until int64 // the first time after ms at which the state may differ
 	rule  Rule  // the rule that decided the state at ms
 
-	hidesLeave    bool // calendars leaves out the leave, because the user appears offline
 	absence       absence
 	devices       devices
 	call          running
@@ -154,10 +154,11 @@ func (v *view) read(r *Record, now time.Time, rules Rules, last State) {
 	v.preferred, _ = r.Get(PreferredKey)
 	v.note, _ = r.Get(NoteKey)
 	v.calendar, _ = r.Get(CalendarKey)
-	v.hasKept = keptWithoutDevice(v.preferred.Value)
+	v.hasKept, v.zone = keptWithoutDevice(v.preferred.Value), r.Zone
 	v.unseen = v.rules.Unseen || r.Has(LastSeenKey)
 	if v.settings = r.Settings(); len(v.settings) > 0 {
 		v.hours, v.agreed = r.workingHours(), r.Has(AgreedKey)
+		v.zone = r.shownZone()
 		for i := range v.settings {
 			e := &v.settings[i]
 			v.hasLeave, v.hasKept = v.hasLeave || e.Key.Leave(), v.hasKept || keptWithoutDevice(e.Value)
@@ -175,15 +176,11 @@ func (v *view) state() State {
 		v.until, v.rule = math.MaxInt64, RuleNotAgreed
 		return State{Hiding: v.rules.Mutual}
 	}
-	if v.hasLeave && v.hidesLeave != v.appearsOffline() {
-		v.hidesLeave = !v.hidesLeave
-		v.readCalendars()
-	}
 	s := v.all()
 	if v.unseen {
 		s.LastActive = 0
 	}
-	if v.hasLeave && !v.hidesLeave && v.leaveHidesLocation(&s) && s.Location.Type != LocationTimeOff {
+	if v.hasLeave && s.OutOfOffice && v.leaveHidesLocation(&s) && s.Location.Type != LocationTimeOff {
 		s.Location, s.LocationSource = Location{}, SourceNone
 	}
 	if v.hours.Location != nil {
@@ -216,8 +213,8 @@ func (v *view) all() State {
 	s.Note, _ = v.currentNote()
 	v.fillLocation(&s)
 	planned := v.calendars.n > 0
-	if planned {
-		s.OutOfOffice, s.OutOfOfficeMessage = v.runs(&v.outOfOffice), v.reply()
+	if planned && v.runs(&v.outOfOffice) && !v.appearsOffline() {
+		s.OutOfOffice, s.OutOfOfficeMessage = true, v.reply()
 	}
 	if v.ms >= v.devices.until {
 		v.devices = v.look()
@@ -330,13 +327,14 @@ func (p pair) inMeeting() pair {
 	return pair{BusyIdle, ActInAMeeting}
 }
 
-// fillLocation sets the location of s from the live layer with the highest precedence.
+// fillLocation sets the location of s from the live layer with the highest precedence. Appearing offline hides time off,
+// which is leave by another name, and the scheduled layer, which is the usual location.
 func (v *view) fillLocation(s *State) {
 	first, until := len(layers), int64(math.MaxInt64)
 	for i := range v.locations {
 		e := &v.locations[i]
 		at, ok := e.Value.(Location)
-		if !ok || !e.liveAt(v.ms) {
+		if !ok || !e.liveAt(v.ms) || (at.Type == LocationTimeOff || e.Key == scheduledKey) && v.appearsOffline() {
 			continue
 		}
 		for i := range first {

@@ -120,15 +120,11 @@ func joinCalendars(parts ...sortedCalendar) sortedCalendar {
 
 // readCalendars makes v read its calendars from v.ms on.
 func (v *view) readCalendars() {
-	v.calendars.n = 0
 	v.calendars.add(&v.calendar, v.ms)
 	for i := range v.settings {
-		if e := &v.settings[i]; !v.hidesLeave || !e.Key.Leave() {
-			v.calendars.add(e, v.ms)
-		}
+		v.calendars.add(&v.settings[i], v.ms)
 	}
 	v.meeting, v.focus, v.outOfOffice = stretchOf(Meeting), stretchOf(Focus), stretchOf(OutOfOffice)
-	v.comingReplies, v.replies = cursor{}, nil
 }
 
 // stretch is an unbroken period covered by calendar entries of one kind. It is the current period, or the next one if

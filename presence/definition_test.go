@@ -175,6 +175,9 @@ func (d *definition) entries() []Entry {
 // fillOutOfOffice takes the message of the running entry that has one and started
 // last.
 func (d *definition) fillOutOfOffice(s *State) {
+	if d.appearsOffline() {
+		return
+	}
 	var best Entry
 	for _, e := range d.entries() {
 		if e.Kind != OutOfOffice || !e.runs(d.ms) {
@@ -187,9 +190,14 @@ func (d *definition) fillOutOfOffice(s *State) {
 		s.OutOfOffice = true
 	}
 	s.OutOfOfficeMessage = best.Message
-	if chosen, _ := d.forced(&State{}); s.OutOfOffice && chosen.availability != Offline {
+	if s.OutOfOffice {
 		s.BackAt = d.backAt(d.ms)
 	}
+}
+
+func (d *definition) appearsOffline() bool {
+	chosen, _ := d.forced(&State{})
+	return chosen.availability == Offline
 }
 
 // backAt returns the first second from ms on in which no out-of-office entry runs, or 0 if the calendar expires in one.
@@ -218,7 +226,7 @@ func (d *definition) fillLocation(s *State) {
 	first := len(layers)
 	for _, e := range d.record.Kind(KindLocation) {
 		at, ok := e.Value.(Location)
-		if !ok || !e.liveAt(d.ms) {
+		if !ok || !e.liveAt(d.ms) || d.appearsOffline() && (at.Type == LocationTimeOff || e.Key == LocationKey(Scheduled)) {
 			continue
 		}
 		for i := range first {

@@ -174,12 +174,11 @@ func (v *view) entryInput(calendar Element, e Entry) Input {
 	switch {
 	case e.Start > v.ms:
 		in.Outcome = OutcomeUpcoming
-	case v.hidesLeave && calendar.Key.Leave():
 	case e.Kind == Meeting:
 		in.offers(v.devices.inMeeting(), v.rule == RuleMeeting)
 	case e.Kind == Focus:
 		in.offers(focusing, v.rule == RuleFocus)
-	default:
+	case !v.appearsOffline():
 		in.Outcome = OutcomeShown
 	}
 	return in

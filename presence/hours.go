@@ -47,6 +47,14 @@ func (h WorkingHours) HasPlaces() bool {
 	return slices.ContainsFunc(h.Shifts, func(s Shift) bool { return s.Place != LocationUnspecified })
 }
 
+// worksOn reports whether a shift begins on a day. Without working hours, that is assumed from Monday to Friday.
+func (h *WorkingHours) worksOn(d time.Weekday) bool {
+	if len(h.Shifts) == 0 {
+		return d != time.Saturday && d != time.Sunday
+	}
+	return slices.ContainsFunc(h.Shifts, func(s Shift) bool { return s.Day == d })
+}
+
 func (h WorkingHours) check() error {
 	if len(h.Shifts) == 0 || len(h.Shifts) > MaxShifts || len(h.Zone) > maxZoneName {
 		return fmt.Errorf("working hours have a time zone and 1 to %d periods a week, not %d: %w", MaxShifts, len(h.Shifts), ErrValue)

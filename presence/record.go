@@ -12,7 +12,11 @@ import (
 // Record holds all data about one user, as one element per key. [Record.Merge] and [Record.Join] are commutative,
 // associative and idempotent, so replicas can be merged in any order. The zero value is an empty record. A Record is
 // not safe for concurrent use.
-type Record struct{ elements []Element }
+type Record struct {
+	elements []Element
+	// Zone is the time zone that the directory has for the user, or nil. It is neither stored nor merged.
+	Zone *time.Location
+}
 
 // Get returns the element with key k, even if it is cleared or expired.
 func (r *Record) Get(k Key) (Element, bool) {
@@ -65,7 +69,7 @@ func (r *Record) Join(o *Record) bool {
 }
 
 // Clone returns a copy that can be changed independently of r. The values are shared, because they are immutable.
-func (r *Record) Clone() Record { return Record{elements: slices.Clone(r.elements)} }
+func (r *Record) Clone() Record { return Record{elements: slices.Clone(r.elements), Zone: r.Zone} }
 
 // Compact removes expired and cleared elements once the duration keep has passed since both their expiry and their last
 // change. It also calls [Record.Forget], and returns the keys of all removed elements.

@@ -160,7 +160,7 @@ type snapshot struct {
 	message           *messages.Sources
 }
 
-func newSnapshot(m *messages.Sources) *snapshot {
+func newSnapshot(m *messages.Sources, home *time.Location) *snapshot {
 	s := &snapshot{
 		at: timeOf(m.At), state: messages.ToState(m.State), version: presence.Version(m.Version), previous: presence.Version(m.Previous), message: m,
 		rules: presence.Rules{
@@ -168,6 +168,7 @@ func newSnapshot(m *messages.Sources) *snapshot {
 			OptIn: m.OptIn, WithoutDevice: m.WithoutDevice,
 		},
 	}
+	s.record.Zone = home
 	for i, x := range m.Elements {
 		e, err := messages.ToElement(x)
 		if err != nil {

@@ -19,6 +19,7 @@ type Question struct {
 	At     time.Time       // zero means now
 	If     []string
 	Zone   *time.Location // time zone for the times in the report's sentences
+	Home   *time.Location // the user's time zone in the directory, or nil
 
 	NodeName     func(id string) string
 	KeyName      func(application uint32) string                                   // returns the name of the API key with that presence.Application, or ""; may be nil
@@ -111,9 +112,9 @@ type builder struct {
 
 // Build returns the report for q. Every error is a *messages.Error that describes a problem with q.
 func Build(q Question, e *clusterhistory.Evidence) (*Report, error) {
-	b := &builder{Question: q, policies: e.Policies, present: newSnapshot(e.Now)}
+	b := &builder{Question: q, policies: e.Policies, present: newSnapshot(e.Now, q.Home)}
 	for _, m := range e.History {
-		b.history = append(b.history, newSnapshot(m))
+		b.history = append(b.history, newSnapshot(m, q.Home))
 	}
 	own := e.Policies[q.User.Tenant]
 	b.policy = own[len(own)-1]

@@ -393,10 +393,13 @@ func reason(in presence.Input, x *presence.Explanation, rules presence.Rules) st
 	case presence.OutcomeUpcoming:
 		return "has not begun"
 	}
+	noLocation := sourceKind(in.Key) == presence.KindLocation && x.State.LocationSource == presence.SourceNone
 	switch w := x.Winner(); {
 	case in.Key == presence.WorkingHoursKey && x.State.OutOfOffice:
 		return "does not count during out of office"
-	case in.Key.Leave(), in.Key == presence.WorkingHoursKey && x.State.LocationSource == presence.SourceNone:
+	case noLocation && x.State.OutOfOffice:
+		return "hidden during leave"
+	case noLocation, in.Entry.Kind == presence.OutOfOffice:
 		return "hidden while the user appears offline"
 	case sourceKind(in.Key) == presence.KindLocation:
 		return "the " + lowerFirst(x.State.LocationSource.String()) + " location goes first"

@@ -131,7 +131,7 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 	now := f.Now()
 	r := &reading{Source: s, origin: o, by: presence.Application(id.App), now: now}
 	if s.Source == "leave" {
-		r.zone = f.zoneOf(user)
+		r.zone = f.Directory.Of(user.Tenant).Zone(user)
 	}
 	m, err := r.mutation(kind)
 	if err != nil {
@@ -156,16 +156,10 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 // dayEnd returns the end of the day for a user without working hours: midnight in the time zone that the directory has
 // for the user, or else the same time tomorrow.
 func (f *Front) dayEnd(u presence.UserID, now time.Time) time.Time {
-	if zone := f.zoneOf(u); zone != nil {
+	if zone := f.Directory.Of(u.Tenant).Zone(u); zone != nil {
 		return presence.NextMidnight(now.In(zone))
 	}
 	return now.Add(day)
-}
-
-// zoneOf returns the time zone that the directory has for a user, or nil.
-func (f *Front) zoneOf(u presence.UserID) *time.Location {
-	person, _ := f.Directory.Of(u.Tenant).Person(u)
-	return messages.Zone(person.Shown().TimeZone)
 }
 
 // publisher returns the user whose presence a publish changes. A user may publish only for themselves, and an

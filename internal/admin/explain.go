@@ -175,6 +175,7 @@ var errNoPresence = messages.ErrBadID.With("this kind of address has no presence
 func (a *API) completeQuestion(q *explain.Question, query url.Values) (err error) {
 	q.If, q.NodeName, q.ChangePolicy = query["if"], a.view.nameOrID, supposedPolicy
 	q.KeyName = keyNames(clusterdata.Of(a.actors).Keys, q.User)
+	q.Home = a.front.Directory.Of(q.User.Tenant).Zone(q.User)
 	switch {
 	case !q.User.Tracked():
 		return errNoPresence

@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
@@ -19,7 +21,7 @@ const operatorLeave = "operator-"
 // LeaveReport is the response to GET, PUT and DELETE /admin/v1/leave.
 type LeaveReport struct {
 	Leave    []front.Leave `json:"leave"`              // what operators have entered for the user, and has not ended
-	Warnings []string      `json:"warnings,omitempty"` // says so if the user may be misspelled
+	Warnings []string      `json:"warnings,omitempty"` // about overlaps, what was replaced, and a user who may be misspelled
 }
 
 // leaveRequest is the body of PUT /admin/v1/leave, with the fields of the source leave.
@@ -48,8 +50,41 @@ func (a *API) leaveOf(q *query, u presence.UserID) (*LeaveReport, error) {
 	if err != nil {
 		return nil, a.front.Actor(err)
 	}
-	return &LeaveReport{Leave: slices.DeleteFunc(front.LeaveOf(record, a.now()), func(l front.Leave) bool { return !strings.HasPrefix(l.Key, operatorLeave) })}, nil
+	report, all := &LeaveReport{Leave: []front.Leave{}}, front.LeaveOf(record, a.now())
+	for i, l := range all {
+		if byOperator(l) {
+			report.Leave = append(report.Leave, l)
+			report.Warnings = append(report.Warnings, overlaps(l, slices.Concat(all[:i], all[i+1:]))...)
+		}
+	}
+	return report, nil
 }
+
+func byOperator(l front.Leave) bool { return strings.HasPrefix(l.Key, operatorLeave) }
+
+// overlaps returns a warning if l overlaps other leave. It does not name the days of the person's own.
+func overlaps(l front.Leave, others []front.Leave) []string {
+	i := slices.IndexFunc(others, func(o front.Leave) bool { return o.Start < l.End && l.Start < o.End })
+	if i < 0 {
+		return nil
+	}
+	other := "leave that the person or a program has entered, and that only they can change"
+	if byOperator(others[i]) {
+		other = "the one from " + dayText(others[i].FirstDay)
+	}
+	return []string{fmt.Sprintf("The absence from %s overlaps %s. Colleagues see the later return.", dayText(l.FirstDay), other)}
+}
+
+// replacements returns a warning if s replaces one of the stored absences by something else.
+func replacements(s *front.Source, stored []front.Leave) []string {
+	i := slices.IndexFunc(stored, func(l front.Leave) bool { return l.Key == s.Key })
+	if s.Clear || i < 0 || stored[i].LastDay.String() == s.LastDay && stored[i].Note == s.Note {
+		return nil
+	}
+	return []string{fmt.Sprintf("This has replaced the absence from %s, with its end and its note.", dayText(stored[i].FirstDay))}
+}
+
+func dayText(d presence.Date) string { return d.Start(time.UTC).Format("2 Jan 2006") }
 
 // enterLeave serves PUT /admin/v1/leave. Leave with the same first day is replaced.
 func (a *API) enterLeave(w http.ResponseWriter, r *http.Request) {
@@ -86,6 +121,11 @@ func (a *API) writeLeave(q *query, what string, s *front.Source) (*LeaveReport, 
 	}
 	s.Source, s.Key, s.User = "leave", operatorLeave+first.String(), u.MRI
 	operator := &auth.Identity{Tenant: u.Tenant, Application: true, App: "operator", Scopes: auth.PresenceReadWriteAll}
+	before, err := a.leaveOf(q, u)
+	if err != nil {
+		return nil, err
+	}
+	warnings = append(warnings, replacements(s, before.Leave)...)
 	_, publish, err := a.front.Publication(operator, s, front.Origin{})
 	if err == nil {
 		_, err = a.actors.Publish(q.request.Context(), u, publish)
@@ -95,7 +135,7 @@ func (a *API) writeLeave(q *query, what string, s *front.Source) (*LeaveReport, 
 	}
 	report, err := a.leaveOf(q, u)
 	if err == nil {
-		report.Warnings = warnings
+		report.Warnings = append(warnings, report.Warnings...)
 	}
 	return report, err
 }

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"rollcall/cluster"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/directory/source/claimsync"
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -21,6 +23,7 @@ func (n *Node) connectSignIns(c *Config) {
 	n.deactivations = make(chan struct{}, 1)
 	n.leavers.users, n.leavers.changed = map[presence.UserID]bool{}, make(chan struct{}, 1)
 	n.directory.OnChange(n.noteLeavers)
+	n.directory.OnChange(n.noteZones)
 }
 
 func (n *Node) deactivated(u presence.UserID) bool { return n.directory.Of(u.Tenant).Gone(u) }
@@ -48,3 +51,10 @@ func hasPeople(d *dirstore.Service) bool {
 }
 
 func isEmpty(s *directory.Snapshot) bool { return s.Counts().People+s.Counts().Inactive == 0 }
+
+// noteZones makes the active users follow their new time zone. The others do so when they are loaded. It does not block.
+func (n *Node) noteZones(e directory.Event) {
+	for _, u := range e.Relocated() {
+		n.actors.Cluster().PostActive(cluster.User(u), new(messages.Recheck))
+	}
+}

@@ -38,7 +38,7 @@ export interface Presence {
   outsideWorkingHours?: true;
   /** When out of office ends or work begins, if the caller may know. */
   backAt?: string;
-  /** The user's day that begins at `backAt`, such as 2030-07-15, after leave in whole days. */
+  /** The working day that begins at `backAt`, such as 2030-07-15, after an absence in whole days. */
   backOn?: string;
   /** `published` and `expiry` are set only when users read their own presence over HTTP. */
   note?: { content: string; pinned?: boolean; published?: string; expiry?: string };

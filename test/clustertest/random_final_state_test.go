@@ -136,6 +136,9 @@ func (a *anybody) missing() error {
 				if strings.HasPrefix(name, calls.Location) && a.kept[o][calls.Timed] != nil {
 					continue
 				}
+				if items[i].Location == nil && a.kept[o][calls.Hides].may("true") && k.hiddenOffline(name) {
+					continue
+				}
 				if value, ok := found(name, &items[i], blocked); ok && !k.is(value) {
 					gone = append(gone, fmt.Sprintf("%s: %s of user %d is %q, and acknowledged was %q:\n\t\t%s", n.name, name, o.user, value, k.value, k.call))
 				}

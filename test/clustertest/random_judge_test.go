@@ -65,6 +65,13 @@ func (k *keeping) may(value string) bool {
 	return k != nil && (k.value == value || slices.Contains(k.unsure, value))
 }
 
+// hiddenOffline reports whether the value may be a location that appearing offline hides.
+func (k *keeping) hiddenOffline(name string) bool {
+	timeOff := func(value string) bool { return strings.HasPrefix(value, presence.LocationTimeOff.String()) }
+	layer, isLocation := strings.CutPrefix(name, calls.Location)
+	return isLocation && (layer == presence.Scheduled.String() || timeOff(k.value) || slices.ContainsFunc(k.unsure, timeOff))
+}
+
 // expected are answers that a legal call may get although nothing is wrong.
 var expected = []string{
 	"rate_limited", "publish_rate", "enumeration_guard", "too_many_endpoints", // too early or too much

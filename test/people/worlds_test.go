@@ -155,6 +155,18 @@ func beBusy(w *world, holds bool) {
 	})
 }
 
+// beAbsent is every way to be on leave.
+func beAbsent(w *world, holds bool) {
+	when(holds, func() {
+		entries := `"entries":[{"kind":"outOfOffice","message":"In Rome","start":"2020-01-01T00:00:00Z","end":"` + w.now().Add(time.Hour).Format(time.RFC3339) + `"}]`
+		w.publish(`"leave","key":"trip","end":"P7D","note":"Ask Bert"`)
+		w.publish(`"calendar",` + entries)
+		w.publish(`"calendar","key":"link",` + entries)
+		w.publish(`"location","locationType":"timeOff"`)
+		w.publish(`"location","key":"scheduled","locationType":"remote"`)
+	})
+}
+
 // typeInRoom makes Ada enter the room that the viewers are in. She is online in both worlds.
 func typeInRoom(w *world, holds bool) {
 	s := w.appear(token(1))
@@ -210,6 +222,7 @@ var secrets = map[string]secret{
 	"typing behind appearing offline":  {"lastSeen=true", appearOffline, typeInRoom, ""},
 	"typing behind a block":            {"lastSeen=true", func(w *world) { blockBert(w, true) }, typeInRoom, "read write foreign admin"},
 	"typing without consent":           {"optIn=true", nil, typeInRoom, ""},
+	"leave behind appearing offline":   {"lastSeen=true", appearOffline, beAbsent, "admin"},
 	"a state behind appearing offline": {"lastSeen=true", appearOffline, beBusy, "admin"},
 }
 

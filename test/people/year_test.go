@@ -10,9 +10,12 @@ import (
 
 	"github.com/coder/websocket"
 
+	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
 	product "rollcall/internal/node"
 	"rollcall/internal/testkit"
+	"rollcall/messages"
+	"rollcall/presence"
 )
 
 func TestLeavingDateTakesEffectWithoutAnotherImport(t *testing.T) {
@@ -28,6 +31,51 @@ func TestLeavingDateTakesEffectWithoutAnotherImport(t *testing.T) {
 	one.has(one.get(one.admin+"/admin/v1/directory/list?tenant="+home.String(), ""), `"total":2.*"active":true.*"active":false`)
 }
 
+const everyDay = `{"timeZone":"UTC","periods":[{"days":["mon","tue","wed","thu","fri","sat","sun"],"start":"9:00","end":"17:00"}]}`
+
+func TestLeaveInDaysFollowsTheTimeZone(t *testing.T) {
+	t.Parallel()
+	n := start(t, unlimited)
+	n.apply(home, directory.Change{People: []directory.Person{ada, bert}})
+	today := presence.DateOf(time.Now())
+	friday := today + 7 + presence.Date(time.Friday+7-time.Now().Weekday())%7
+	setZone := func(name string) {
+		n.has(n.try(row{request: "PUT /v1/me/profile", body: `{"timeZone":"` + name + `"}`}, token(2)), "^200")
+	}
+	setZone("America/Los_Angeles")
+	n.has(n.post("/v1/publish", token(2), fmt.Sprintf(`{"source":"leave","key":"k","firstDay":"%v","lastDay":"%v"}`, today-2, friday)), "^200")
+	for _, name := range []string{"Pacific/Auckland", "-03:00"} {
+		zone, err := parse.Zone(name)
+		testkit.Must(t, err)
+		begins := func(d presence.Date) string { return messages.TimeJSON(d.Start(zone).UnixMilli()) }
+		back := fmt.Sprintf(`"backAt":"%s","backOn":"%v"`, begins(friday+3), friday+3)
+		setZone(name)
+		n.eventually("/v1/presence?user="+mri(2), token(1), back)
+		n.has(n.get("/v1/explain", token(2)), back)
+		n.has(n.get("/v1/me/leave", token(2)), fmt.Sprintf(`"start":"%s","end":"%s"`, begins(today-2), begins(friday+1)))
+	}
+}
+
+func TestAnOperatorIsToldOfLeaveThatOverlapsOrIsReplaced(t *testing.T) {
+	t.Parallel()
+	n, today := start(t, unlimited), presence.DateOf(time.Now())
+	n.apply(home, directory.Change{People: []directory.Person{bert}})
+	days := func(first, last presence.Date) string {
+		return fmt.Sprintf(`"firstDay":"%v","lastDay":"%v"}`, today+first, today+last)
+	}
+	enter := func(first, last presence.Date) string {
+		answer, _ := n.send("PUT", n.admin+"/admin/v1/leave?user="+user(2).String(), "", "{"+days(first, last))
+		return answer
+	}
+	n.has(n.post("/v1/publish", token(2), `{"source":"leave","key":"own",`+days(10, 12)), "^200")
+	if answer := enter(5, 9) + enter(5, 9); strings.Contains(answer, "warnings") {
+		t.Errorf("leave that only touches other leave, or is repeated: %s", answer)
+	}
+	n.has(enter(5, 6), "has replaced the absence")
+	n.has(enter(6, 7), "overlaps the one from")
+	n.has(enter(12, 14), "overlaps leave that the person")
+}
+
 func TestLeaveInDaysMeansTheSameWhoeverEntersIt(t *testing.T) {
 	t.Parallel()
 	var ahead atomic.Int64 // of the node's clock, so that the user stays within the rate of publishes
@@ -40,6 +88,7 @@ func TestLeaveInDaysMeansTheSameWhoeverEntersIt(t *testing.T) {
 	year, month, today := time.Now().In(zone).Date()
 	day := func(ahead int) time.Time { return time.Date(year, month, today+ahead, 0, 0, 0, 0, zone) }
 	days := fmt.Sprintf(`"firstDay":%q,"lastDay":%q}`, day(0).Format(time.DateOnly), day(2).Format(time.DateOnly))
+	n.has(n.try(row{request: "PUT /v1/me/working-hours", body: everyDay}, token(2)), "^200") // so that the return is no later on a Wednesday
 	back := fmt.Sprintf(`"backAt":"%s\.000Z","backOn":%q`, day(3).UTC().Format("2006-01-02T15:04:05"), day(3).Format(time.DateOnly))
 	read, operator := "/v1/presence?user="+mri(2), n.admin+"/admin/v1/leave?user="+user(2).String()
 	n.has(n.post("/v1/publish", token(2), available), "^200")

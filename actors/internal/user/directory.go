@@ -27,7 +27,19 @@ type movedOn struct {
 // readDirectory notes what the directory says about the user. The next call of settle acts on it.
 func (u *user) readDirectory() {
 	r := &u.record
-	r.gone, r.renames.due = r.env.Directory(r.id.Tenant).Gone(r.id), true
+	people := r.env.Directory(r.id.Tenant)
+	r.gone, r.renames.due = people.Gone(r.id), true
+	r.Zone = people.Zone(r.id)
+}
+
+// followZone makes leave that was entered as days begin and end in the user's present time zone. The leave gets the stamp
+// just above its own, so it replaces no later write.
+func (u *user) followZone(now time.Time) {
+	leave := u.record.MovedLeave(now)
+	for i := range leave {
+		leave[i].Stamp = order.Successor(leave[i].Stamp)
+	}
+	u.commitDerived(leave, now)
 }
 
 // followRenames makes blocks and favourites follow the people whom a source has given a new id. If this user is such a

@@ -130,6 +130,7 @@ func (u *user) settle(now time.Time) {
 	r.noteWithdrawal(now)
 	u.endClearedPlans(now)
 	u.followRenames(now)
+	u.followZone(now)
 	if ended := r.endSurplus(now); len(ended) > 0 { // a merge with another node's data can exceed the limit
 		u.commit(&pendingCommit{elements: ended})
 	}

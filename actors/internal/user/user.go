@@ -358,6 +358,7 @@ func (u *user) endLoading(ctx actor.Context, now time.Time) {
 func (u *user) become(l persistence.Loaded, now time.Time) {
 	r := &u.record
 	before := r.version
+	l.Record.Zone = r.Zone // comes from the directory
 	r.Record = l.Record
 	r.state, r.version = l.State, l.Version
 	if r.version == 0 { // nothing was ever stored

@@ -85,10 +85,12 @@ func (p *Publish) Run(ctx context.Context, out io.Writer) error {
 		return p.hold(ctx, cfg, said, out)
 	}
 	for _, s := range said.sources(p) {
+		warnings := leaveWarnings(ctx, cfg, s)
 		v, err := client.Post(ctx, cfg, p.onBehalf(s))
 		if err != nil {
 			return advice(err, p.node())
 		}
+		display.Warnings(os.Stderr, warnings)
 		if err := p.report(out, s, v, ""); err != nil {
 			return err
 		}

@@ -412,7 +412,7 @@ paths:
                 required: [leave]
                 properties:
                   leave: {type: array, items: {$ref: "#/components/schemas/Leave"}}
-                  warnings: {type: array, items: *string, description: Says so if the user may be misspelled.}
+                  warnings: {type: array, items: *string, description: "About leave that overlaps or was replaced, and a user who may be misspelled."}
         default: *error
     put:
       operationId: enterLeave

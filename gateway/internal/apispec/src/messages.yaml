@@ -47,8 +47,8 @@ components:
         location: {$ref: "#/components/schemas/Location"}
         forced: {$ref: "#/components/schemas/Forced"}
         outsideWorkingHours: {type: boolean, description: The user has working hours and the time is outside them.}
-        backAt: {<<: *time, description: When out of office ends or work begins.}
-        backOn: {type: string, format: date, description: "The user's day that begins at backAt, after leave in whole days."}
+        backAt: {<<: *time, description: When the user is expected back at work.}
+        backOn: {type: string, format: date, description: "The user's working day that begins at backAt, after an absence in whole days."}
         since: {<<: *time, description: In a read with times only. When the status began.}
         freeAt: {<<: *time, description: In a read with times only. When the running chain of meetings ends.}
         locationUntil: {<<: *time, description: In the user's own read with times only. When the manual location ends.}
