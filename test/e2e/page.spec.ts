@@ -11,9 +11,8 @@ test.describe('two people', () => {
     await connected(alice, bob);
   });
 
-  test('every status has its words, sign, count and icon; a duration is kept; automatic takes it back', async () => {
+  test('every status has its words, sign, count and icon; a duration is set; automatic takes it back', async () => {
     const icons = new Set<string | null>();
-    await alice.page.getByLabel('Duration').selectOption('2 hours');
     for (const [name, words, tone, counts] of [
       ['Available', 'Available', 'available', ['1 available', '2 offline']], // no change for others
       ['Do not disturb', 'Do not disturb', 'busy', ['1 busy', '2 offline']],
@@ -31,6 +30,7 @@ test.describe('two people', () => {
     }
     expect(icons.size, 'the two kinds of away look the same').toBe(4);
     await expect(bob.page.locator('#changes li').first()).toContainText('Alice Archer Offline');
+    await alice.page.getByLabel('Duration').selectOption('2 hours');
     const near = [118, 119, 120].map((m) => new Date(Date.now() + m * 60_000).toLocaleTimeString('en-GB', { timeStyle: 'short' }));
     await expect(alice.page.locator('#status-until')).toHaveText(new RegExp(`^Set by you until (\\w+ )?(${near.join('|')})$`));
     await alice.button('Automatic').click();

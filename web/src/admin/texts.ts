@@ -31,5 +31,10 @@ export const aboutOthers: Texts = {
   source_location: 'Work location',
   source_note: 'Note',
   source_plan: 'Plan',
+  source_leave: 'Leave',
+  leaveNote: 'Note for colleagues (optional)',
+  leavePrompt: 'Whom to ask meanwhile',
+  fieldPassed: 'This day has passed.',
+  statusKept: 'Others see this status until its end, also without a device.',
   historyOff: 'This organisation keeps no history.',
 };

@@ -1,13 +1,14 @@
 // The choice of when a status or note ends: after a duration, or at a time.
 
 import type { Source } from '@rollcall/sdk';
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { durations, lasting } from '@rollcall/sdk/display';
 import { useConnection } from '../connection.js';
 import { t } from '../language/index.js';
 import { fieldValue, when } from '../language/time.js';
 
 const HOUR = 3_600_000;
+const FURTHEST = 366 * 24 * HOUR; // the node refuses a later end
 
 export interface Ending {
   /** A choice of `durations`, 'at' for an entered `time`, 'stored' for the node's `time`, or '' for no end. */
@@ -19,7 +20,7 @@ export interface Ending {
 /** Returns the start of the hour that is `hours` ahead, as the value of a field. */
 export const hoursAhead = (hours: number): string => `${fieldValue(new Date(Date.now() + hours * HOUR)).slice(0, -2)}00`;
 
-const none: Ending = { choice: '', time: '' };
+export const noEnding: Ending = { choice: '', time: '' };
 
 /**
  * Holds the ending of a form, until a chosen time arrives. `stored` is the end that the node has. It replaces the form's
@@ -27,10 +28,10 @@ const none: Ending = { choice: '', time: '' };
  */
 export function useEnding(stored?: string): [ending: Ending, set: (ending: Ending) => void, send: (source: Source) => Promise<unknown>] {
   const { client } = useConnection();
-  const [ending, setEnding] = useState(none);
+  const [ending, setEnding] = useState(noEnding);
   const sent = useRef(false);
   useLayoutEffect(() => {
-    if (!stored) setEnding(none);
+    if (!stored) setEnding(noEnding);
     else if (!sent.current || ending.choice === 'stored') setEnding({ choice: 'stored', time: stored });
     sent.current = false;
   }, [stored]);
@@ -38,7 +39,7 @@ export function useEnding(stored?: string): [ending: Ending, set: (ending: Endin
     const end = new Date(ending.time).getTime();
     if (ending.choice !== 'at' || !(end > Date.now())) return; // a time in the past may be half typed
     // A single long timer would be late after the computer has slept.
-    const timer = setInterval(() => Date.now() >= end && setEnding(none), 1000);
+    const timer = setInterval(() => Date.now() >= end && setEnding(noEnding), 1000);
     return () => clearInterval(timer);
   }, [ending]);
   const send = (source: Source) => {
@@ -59,6 +60,22 @@ export function durationOf({ choice, time }: Ending): { duration?: string } {
   return { duration: `PT${seconds}S` };
 }
 
+/** Returns the time at which an ending arrives. Throws if that has passed. */
+export function timeOf(ending: Ending): string {
+  const { duration = '' } = durationOf(ending);
+  if (ending.choice === 'at' || ending.choice === 'stored') return new Date(ending.time).toISOString();
+  const unit = { S: 1000, M: 60_000, H: HOUR }[duration.at(-1)!]!; // each of `durations` has one unit
+  return new Date(Date.now() + parseInt(duration.slice('PT'.length)) * unit).toISOString();
+}
+
+/** Says what is wrong with the value of a field for an end, if anything. */
+export function endProblem(value: string): string | undefined {
+  const ahead = Date.parse(value) - Date.now();
+  if (Number.isNaN(ahead)) return t('fieldNoTime');
+  if (ahead <= 0) return t('fieldPassed');
+  if (ahead > FURTHEST) return t('fieldTooFar');
+}
+
 /** `endless` is the label of the choice without an end, if there is one. */
 export function EndingSelect({ label, endless, ending, onChange }: { label: string; endless?: string; ending: Ending; onChange(ending: Ending): void }) {
   return (
@@ -71,10 +88,25 @@ export function EndingSelect({ label, endless, ending, onChange }: { label: stri
   );
 }
 
-export function EndingTime({ label, ending, onChange, onBlur }: { label: string; ending: Ending; onChange(ending: Ending): void; onBlur?(): void }) {
+/** `onDone` is called with Enter, and when the focus leaves a changed time, unless the time has a problem. */
+export function EndingTime({ label, ending, onChange, onDone }: { label: string; ending: Ending; onChange(ending: Ending): void; onDone?(): void }) {
+  const [state, setState] = useState<'unchanged' | 'typing' | 'checked'>('unchanged');
+  const id = useId();
   if (ending.choice !== 'at') return null;
+  const problem = state === 'checked' && endProblem(ending.time);
+  const type = (time: string) => {
+    setState('typing');
+    onChange({ ...ending, time });
+  };
+  const finish = () => {
+    setState('checked');
+    if (!endProblem(ending.time)) onDone?.();
+  };
   return (
-    <input type="datetime-local" aria-label={label} min={fieldValue(new Date())} value={ending.time} onBlur={onBlur}
-      onInput={(event) => onChange({ ...ending, time: event.currentTarget.value })} />
+    <>
+      <input type="datetime-local" aria-label={label} aria-invalid={!!problem} aria-describedby={id} min={fieldValue(new Date())} value={ending.time}
+        onInput={(event) => type(event.currentTarget.value)} onKeyDown={({ key }) => key === 'Enter' && finish()} onBlur={() => state === 'typing' && finish()} />
+      {problem && <p id={id} class="over small" role="alert">{problem}</p>}
+    </>
   );
 }

@@ -5,8 +5,7 @@ import { t } from '../language/index.js';
 import { when } from '../language/time.js';
 import { trouble } from '../ui/Notices.js';
 import { durationOf, EndingSelect, EndingTime, useEnding } from './Ending.js';
-
-const LONGEST = 280; // code points
+import { LONGEST_NOTE } from './periods.js';
 
 export function NoteField({ note, expiry, onPublished }: { note: string; expiry?: string; onPublished(): void }) {
   const [ending, setEnding, send] = useEnding(expiry);
@@ -15,7 +14,7 @@ export function NoteField({ note, expiry, onPublished }: { note: string; expiry?
   const pending = !!draft && draft.replaces === undefined;
   if (draft && !pending && (draft.replaces !== note || draft.text.trim() === note)) setDraft(undefined);
   const text = draft?.text ?? note;
-  const left = LONGEST - [...text.trim()].length;
+  const left = LONGEST_NOTE - [...text.trim()].length;
   const publish = async (content: string) => send(content ? { source: 'note', note: content, ...durationOf(ending) } : { source: 'note', clear: true });
   const field = useRef<HTMLTextAreaElement>(null);
   const share = (shared: string) => {

@@ -27,15 +27,15 @@ function dayText(day: number): string {
   return new Date(day).toLocaleDateString(locale, { timeZone: 'UTC', weekday: 'short', day: 'numeric', month: 'short', year });
 }
 
-/** Formats a moment, without its time if that is midnight. `known` is the day that begins then, if the node has it. */
-export function dayOrTime(moment: string, timeZone?: string, known?: string): string {
-  const day = known ? Date.parse(known) : dayAt(moment, timeZone);
+/** Formats a moment, without its time if that is midnight. */
+export function dayOrTime(moment: string, timeZone?: string): string {
+  const day = dayAt(moment, timeZone);
   return day ? dayText(day) : when(moment);
 }
 
 /**
- * Says when an absence ends. A day is the person's, and a time of day is the viewer's. Few people return on a weekend, so
- * whole days that end before one are named by the last.
+ * Says when an absence ends. A day is the person's, and a time of day is the viewer's. `backOn` is a working day. Other
+ * whole days that end before a weekend are named by the last.
  */
 export function returnText(backAt: string, timeZone?: string, backOn?: string): string {
   const day = backOn ? Date.parse(backOn) : dayAt(backAt, timeZone);
@@ -46,7 +46,7 @@ export function returnText(backAt: string, timeZone?: string, backOn?: string): 
     const otherDayHere = ahead > DAY && dayOf(wall) !== dayOf(wallTime(moment));
     return t('backAt', { time: distantMorning || otherDayHere ? dayText(wall) : when(backAt) });
   }
-  return [6, 0].includes(new Date(day).getUTCDay()) ? t('awayThrough', { day: dayText(day - DAY) }) : t('backAt', { time: dayText(day) });
+  return !backOn && [6, 0].includes(new Date(day).getUTCDay()) ? t('awayThrough', { day: dayText(day - DAY) }) : t('backAt', { time: dayText(day) });
 }
 
 /**

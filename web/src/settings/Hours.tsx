@@ -16,6 +16,8 @@ const days = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'
 const dateOf = (index: number) => new Date(2024, 0, 1 + index); // 1 January 2024 was a Monday
 const usual: Period = { days: days.slice(0, 5), start: '09:00', end: '17:00' };
 
+const hasNoLength = ({ start, end }: Period) => start === end;
+
 /** Proposes the working days that have no hours yet, or else the rest of the week. */
 function nextPeriod(periods: Period[]): Period {
   const free = days.filter((day) => !periods.some((period) => period.days.includes(day)));
@@ -49,6 +51,7 @@ export function Hours() {
   const save = () => {
     clearTrouble();
     if (periods.some((period) => !period.days.length)) return trouble({ message: t('hoursWithoutDay') });
+    if (periods.some(hasNoLength)) return; // the period says so
     const hours = { timeZone, showReturn, periods };
     saving = schedule.setWorkingHours(hours).then(() => draft.set({ ...hours, saved: true }), trouble);
   };
@@ -97,6 +100,7 @@ function PeriodFields({ period, onChange }: { period: Period; onChange(period?: 
         <option value="office">{t('Office')}</option>
         <option value="remote">{t('Remote')}</option>
       </select>
+      {hasNoLength(period) && <p class="over small" role="alert">{t('fieldNoHours')}</p>}
     </div>
   );
 }
