@@ -54,10 +54,22 @@ func (e *Env) pollPeople(ctx context.Context, group string) <-chan []client.Pers
 		if err != nil {
 			return nil, false, err
 		}
+		e.Status.Fail("people", checkSomebody(people, group))
 		changed := !reflect.DeepEqual(people, last)
 		last = people
 		return people, changed, nil
 	})
+}
+
+// checkSomebody returns an error if a connector has nobody to serve.
+func checkSomebody(people []client.Person, group string) error {
+	switch {
+	case len(people) > 0:
+		return nil
+	case strings.TrimSpace(group) == "":
+		return errors.New("the directory lists nobody who is active: import your people")
+	}
+	return fmt.Errorf("the group %q has no active member", group)
 }
 
 func (e *Env) pollLinks(ctx context.Context) <-chan []client.CalendarLink {

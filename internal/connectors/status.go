@@ -19,6 +19,9 @@ import (
 // somebody. They must also be half of those whom it covers.
 const minOutage = 10
 
+// patience is how long a connector may serve nobody, after its start or beyond its usual pause, until it counts as failing.
+const patience = time.Minute
+
 // Status collects what a connector reports about itself and about single people. Its methods are cheap and safe for
 // concurrent use, and the zero value is ready to use.
 //
@@ -28,6 +31,8 @@ type Status struct {
 	mu       sync.Mutex
 	people   int
 	sources  int
+	serveBy  time.Time               // when somebody must next be served
+	overdue  bool                    // that time had passed at the last snapshot
 	failures map[string]fault        // by part
 	problems map[subject]fault       // by person and link
 	snapshot *client.ConnectorReport // nil after a change
@@ -83,13 +88,24 @@ func (s *Status) Report(user, link string, err error) {
 	record(s, &s.problems, subject{user, link}, err)
 }
 
-// Serving records the number of people whom the connector covers, and the number of their calendars or phones.
-func (s *Status) Serving(people, sources int) {
+// Covers records the number of people whom the connector covers, and the number of their calendars or phones.
+func (s *Status) Covers(people, sources int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.sources == 0 { // there was nobody to serve until now
+		s.serveBy = time.Now().Add(patience)
+	}
 	if s.people != people || s.sources != sources {
 		s.people, s.sources, s.snapshot = people, sources, nil
 	}
+}
+
+// Served records that the outside system has answered for somebody, and that it is asked again within the given time. A
+// connector that covers people and does not call Served is failing, even if no request has failed yet.
+func (s *Status) Served(again time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.serveBy = time.Now().Add(again + patience)
 }
 
 func record[K comparable](s *Status, faults *map[K]fault, key K, err error) {
@@ -131,7 +147,8 @@ func shorten(text string) string {
 func (s *Status) Snapshot() client.ConnectorReport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.snapshot == nil {
+	if overdue := s.sources > 0 && time.Now().After(s.serveBy); s.snapshot == nil || overdue != s.overdue {
+		s.overdue = overdue
 		s.snapshot = s.summarize()
 	}
 	return *s.snapshot
@@ -168,11 +185,17 @@ func (s *Status) outage(groups [][]client.ConnectorProblem) (text string, since 
 	if people, since, ok := s.widespread(failed); ok {
 		return fmt.Sprintf("%d people are affected, most often by: %s", people, failed[0].Text), since
 	}
-	if s.sources == 0 || len(failed) < s.sources {
-		return "", time.Time{}
+	const nobody = "it works for nobody, most often because of: "
+	switch {
+	case s.sources > 0 && len(failed) >= s.sources:
+		last := slices.MaxFunc(failed, func(a, b client.ConnectorProblem) int { return a.Since.Compare(b.Since) })
+		return nobody + failed[0].Text, last.Since
+	case s.overdue && len(failed) > 0: // slow or paused requests have not reached the others yet
+		return nobody + failed[0].Text, s.serveBy.UTC().Truncate(time.Second)
+	case s.overdue && len(s.failures) == 0:
+		return "it works for nobody: its requests are not answered, or the server has asked for a pause", s.serveBy.UTC().Truncate(time.Second)
 	}
-	last := slices.MaxFunc(failed, func(a, b client.ConnectorProblem) int { return a.Since.Compare(b.Since) })
-	return "it works for nobody, most often because of: " + failed[0].Text, last.Since
+	return "", time.Time{}
 }
 
 // widespread reports whether the problems concern enough people to be an outage. It returns the number of people, and

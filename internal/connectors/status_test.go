@@ -3,12 +3,18 @@ package connectors
 import (
 	"errors"
 	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
+	"rollcall/client"
+	"rollcall/internal/testkit"
 	"rollcall/messages"
 )
 
@@ -38,7 +44,7 @@ func TestAProblemKeepsItsStartUntilItIsCleared(t *testing.T) {
 
 func TestAnOutageIsOneRow(t *testing.T) {
 	var s Status
-	s.Serving(10_000, 10_000)
+	s.Covers(10_000, 10_000)
 	for i := range 9_999 {
 		s.Report(fmt.Sprint(i), "", errors.New("503"))
 	}
@@ -56,7 +62,7 @@ func TestAnOutageIsNotDatedFromAnOlderProblem(t *testing.T) {
 	for _, people := range []int{2, 6, 15, 100} {
 		synctest.Test(t, func(t *testing.T) {
 			var s Status
-			s.Serving(people, people)
+			s.Covers(people, people)
 			s.Report("0", "", errors.New("404"))
 			time.Sleep(time.Hour)
 			start := time.Now()
@@ -76,7 +82,7 @@ func TestAnOutageIsNotDatedFromAnOlderProblem(t *testing.T) {
 
 func TestAConnectorThatWorksForNobodyFails(t *testing.T) {
 	var s Status
-	s.Serving(2, 3)
+	s.Covers(2, 3)
 	for _, step := range []struct {
 		user, link string
 		err        error
@@ -94,9 +100,64 @@ func TestAConnectorThatWorksForNobodyFails(t *testing.T) {
 	}
 }
 
+func TestAConnectorThatServesNobodyFailsWithoutAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Status
+		failsAfter := func(d time.Duration, want bool) {
+			t.Helper()
+			time.Sleep(d)
+			if failure := s.Snapshot().Failure; strings.Contains(failure, "works for nobody") != want {
+				t.Errorf("after %v the failure is %q", d, failure)
+			}
+		}
+		failsAfter(time.Hour, false) // nobody has added a link
+		s.Covers(100, 100)
+		failsAfter(patience, false)
+		s.Covers(101, 101)
+		failsAfter(time.Second, true)
+		s.Served(time.Hour)
+		failsAfter(time.Hour+patience, false)
+		failsAfter(time.Second, true)
+	})
+}
+
+func TestAnEmptyListOfPeopleIsAFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var items atomic.Value
+		items.Store("")
+		api, err := client.NewAPI(client.Config{Server: "http://127.0.0.1:1", Token: client.StaticToken("key"), HTTP: &http.Client{
+			Transport: transport(func(w http.ResponseWriter) { _, _ = fmt.Fprintf(w, `{"id":"g","items":[%s]}`, items.Load()) }),
+		}})
+		testkit.Must(t, err)
+		for group, want := range map[string]string{"": "the directory lists nobody", "Sales": `"Sales" has no active member`} {
+			items.Store("")
+			env := NewEnv("work", api, slog.New(slog.DiscardHandler), nil)
+			lists := env.People(t.Context(), group)
+			<-lists
+			if failure := env.Status.Snapshot().Failure; !strings.Contains(failure, want) {
+				t.Errorf("the failure is %q, want %q", failure, want)
+			}
+			items.Store(`{"user":"ada"}`)
+			<-lists
+			if failure := env.Status.Snapshot().Failure; failure != "" {
+				t.Errorf("with a person, the failure is %q", failure)
+			}
+		}
+	})
+}
+
+// transport answers every request alike.
+type transport func(http.ResponseWriter)
+
+func (answer transport) RoundTrip(*http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	answer(w)
+	return w.Result(), nil
+}
+
 func TestAReportStaysWithinItsLimits(t *testing.T) {
 	var s Status
-	s.Serving(10_000, 10_000)
+	s.Covers(10_000, 10_000)
 	for i := range 3000 {
 		s.Report(fmt.Sprint(i), "", Partial(fmt.Errorf("event %d\nwas skipped \xff%s", i, strings.Repeat("ä", 300))))
 	}

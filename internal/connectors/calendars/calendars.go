@@ -142,5 +142,9 @@ func (e NoCalendarError) Error() string { return string(e) }
 // ErrNotYet means that the source will soon be able to read a calendar. The read is repeated, and is no problem.
 var ErrNotYet = errors.New("the calendar cannot be read yet")
 
+// ErrAlone means that a batch has failed although the service works, perhaps because of one of its calendars. The read is
+// repeated at once in a batch of its own, and is no problem.
+var ErrAlone = errors.New("the calendar must be read by itself")
+
 // errNoLocation is the result for an account without a Location, for which no source is asked.
 const errNoLocation = NoCalendarError("the directory lacks the mail address or user name by which the calendar is found")

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"rollcall/client"
 	"rollcall/internal/base/pause"
 	"rollcall/internal/connectors"
@@ -22,6 +24,8 @@ const (
 	linkGoneAfter = 3 * 24 * time.Hour
 	// publishAttempts is how often a calendar is sent before it is left for the next round.
 	publishAttempts = 3
+	// batchWorkers is how many calendars of a batch are completed and published at once.
+	batchWorkers = 4
 )
 
 // state is what the connector remembers about one calendar.
@@ -33,6 +37,8 @@ type state struct {
 	failingSince   time.Time    // since when all reads have failed
 	throttledSince time.Time    // since when all reads have been throttled
 	throttled      bool         // the last read was throttled
+	alone          bool         // the calendar joins no batch, because it may have made one fail
+	denial         string       // the text of the missing permission or failed sign-in at the last read, if any
 	removed        bool         // the last job removed the calendar of an account that has left the list
 	problem        string       // the text of the last reported problem
 }
@@ -60,30 +66,41 @@ func (r *refresher) run(ctx context.Context, j *job) {
 		r.report(it, nil)
 		return
 	}
-	for i, result := range r.fetch(ctx, j) {
+	now := time.Now().UTC().Truncate(time.Second)
+	w := Window{now.Add(-readBack), now.Add(horizon + readAhead)}
+	var readings errgroup.Group
+	readings.SetLimit(batchWorkers)
+	defer func() { _ = readings.Wait() }() // Its functions return no error.
+	for i, result := range r.fetch(ctx, j, w, now) {
 		it := j.items[i]
-		var problem error
-		if result.Err == nil {
-			problem = r.accept(ctx, it, result.Reading)
-		} else {
-			problem = r.reject(ctx, j, it, result.Err)
+		j.notePermission(it, result)
+		if result.Err != nil {
+			r.conclude(ctx, it, r.reject(ctx, j, it, result.Err))
+			continue
 		}
-		if ctx.Err() != nil {
-			return
-		}
-		if !it.state.throttled && it.state.account.Location != "" {
-			r.unthrottle(&it.state)
-		}
-		if problem != nil || !it.state.throttled {
-			r.report(it, problem)
-		}
+		readings.Go(func() error {
+			defer r.env.Panics.One("publishing a calendar")
+			r.conclude(ctx, it, r.accept(ctx, it, w, result.Reading))
+			return nil
+		})
 	}
 }
 
-// fetch returns a result for each item of a job, with merged entries.
-func (r *refresher) fetch(ctx context.Context, j *job) []Result {
-	now := time.Now().UTC().Truncate(time.Second)
-	w := Window{now.Add(-readBack), now.Add(horizon + readAhead)}
+// conclude records the outcome of a read.
+func (r *refresher) conclude(ctx context.Context, it *item, problem error) {
+	if ctx.Err() != nil {
+		return
+	}
+	if !it.state.throttled && it.state.account.Location != "" {
+		r.unthrottle(&it.state)
+	}
+	if problem != nil || !it.state.throttled {
+		r.report(it, problem)
+	}
+}
+
+// fetch returns a result for each item of a job.
+func (r *refresher) fetch(ctx context.Context, j *job, w Window, now time.Time) []Result {
 	results := make([]Result, len(j.items))
 	var requests []Request
 	var positions []int
@@ -105,26 +122,26 @@ func (r *refresher) fetch(ctx context.Context, j *job) []Result {
 		return results
 	}
 	for i, result := range r.source.Fetch(ctx, w, requests) {
-		if reading := result.Reading; reading != nil && reading != requests[i].Last {
-			reading.Entries, reading.until = slices.Clone(merged(reading.Entries)), w.To
-			r.completeLeave(ctx, requests[i].Account, w, reading.Entries)
-		}
 		results[positions[i]] = result
 	}
 	return results
 }
 
 // accept publishes a reading unless the node has it already. It returns the problem to report, if there is one.
-func (r *refresher) accept(ctx context.Context, it *item, reading *Reading) error {
-	s, outcome := &it.state, "read"
-	if reading == s.reading {
-		outcome = "unchanged"
+func (r *refresher) accept(ctx context.Context, it *item, w Window, reading *Reading) error {
+	s, outcome := &it.state, "unchanged"
+	if reading != s.reading {
+		outcome = "read"
+		reading.Entries, reading.until = slices.Clone(merged(reading.Entries)), w.To
+		r.completeLeave(ctx, *s.account, w, reading.Entries)
 	}
 	r.metrics.reads.WithLabelValues(outcome).Inc()
 	s.reading, s.missingSince, s.failingSince = reading, time.Time{}, time.Time{}
+	s.alone = false
 	if err := r.publish(ctx, it, newPublication(reading.Entries, time.Now())); err != nil {
 		return err
 	}
+	r.env.Status.Served(r.settings.Interval)
 	return connectors.Partial(reading.Warning)
 }
 
@@ -135,6 +152,10 @@ func (r *refresher) reject(ctx context.Context, j *job, it *item, err error) err
 		s.throttled, j.notBefore = true, now.Add(minPause)
 		return nil
 	}
+	if errors.Is(err, ErrAlone) {
+		s.throttled, s.alone = true, true
+		return nil
+	}
 	if asked, throttled := remote.Throttled(err); throttled {
 		r.metrics.reads.WithLabelValues("throttled").Inc()
 		return r.throttle(j, it, asked, err)
@@ -142,7 +163,9 @@ func (r *refresher) reject(ctx context.Context, j *job, it *item, err error) err
 	r.metrics.reads.WithLabelValues("failed").Inc()
 	s.failingSince, s.missingSince = cmp.Or(s.failingSince, now), cmp.Or(s.missingSince, now)
 	_, missing := errors.AsType[NoCalendarError](err)
-	if !missing {
+	if missing { // the service has answered
+		s.alone = false
+	} else {
 		s.missingSince = time.Time{}
 	}
 	gone := it.id.link != "" && now.Sub(s.failingSince) >= linkGoneAfter

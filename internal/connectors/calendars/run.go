@@ -37,7 +37,7 @@ func Run[T any](ctx context.Context, env *connectors.Env, settings Settings, sou
 				people[accounts[i].User] = true
 			}
 			s.update(accounts, time.Now())
-			env.Status.Serving(len(people), len(accounts))
+			env.Status.Covers(len(people), len(accounts))
 		case j := <-finished:
 			s.finish(j, time.Now())
 		case <-timer.C:

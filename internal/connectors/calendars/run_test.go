@@ -328,6 +328,31 @@ func TestSlowHostDelaysNoOther(t *testing.T) {
 	})
 }
 
+func TestSlowPublishDelaysNoOtherOfItsBatch(t *testing.T) {
+	inWorld(t, 20, func(_ *testing.T, w *world) {
+		w.SlowUser = "u0"
+		w.People <- people(20)
+		w.after(time.Second, "", "none")
+		w.published(19)
+	})
+}
+
+func TestAServiceThatBeginsToHangIsFailingSoon(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		w.People <- people(1000)
+		w.after(2*DefaultInterval, meeting, "none")
+		if failure := w.Env.Status.Snapshot().Failure; failure != "" {
+			t.Errorf("while it works, the failure is %q", failure)
+		}
+		w.locked(func() { w.delays[""] = remote.Timeout })
+		w.fail(errors.New("no answer"))
+		time.Sleep(DefaultInterval + 61*time.Second)
+		if failure := w.Env.Status.Snapshot().Failure; failure != "it works for nobody, most often because of: no answer" {
+			t.Errorf("the failure is %q", failure)
+		}
+	})
+}
+
 func TestThrottledServiceIsLeftAlone(t *testing.T) {
 	throttle := &remote.StatusError{Status: http.StatusTooManyRequests}
 	inWorld(t, 1, func(t *testing.T, w *world) {

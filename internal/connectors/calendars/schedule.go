@@ -26,6 +26,7 @@ type item struct {
 	due     time.Time // when the next job should start
 	index   int       // the position in the heap, or -1 while the item is in a job
 	spread  bool      // the item has been given its random offset within the refresh interval; see nextDue
+	readAt  time.Time // when its last job has ended
 	state   state     // belongs to the job while the item is in one
 }
 
@@ -38,6 +39,8 @@ type job struct {
 	// notBefore is set by the job if the server has asked for a pause until then.
 	notBefore  time.Time
 	pausesHost bool // that pause applies to all calendars at the host
+	// granted is set by the job if a read has succeeded that was last denied, to the text of that denial.
+	granted string
 }
 
 // lane holds the jobs for one host, so that a slow host delays no other.
@@ -55,6 +58,9 @@ type schedule struct {
 	idle      dueHeap          // the items that are in no job
 	lanes     map[string]*lane // the hosts that have a job
 	running   int
+	probeAt   time.Time // when denied calendars are next tried ahead of their time
+	retried   string    // the denial whose calendars were last made due
+	retriedAt time.Time
 }
 
 func newSchedule(s Settings, batchSize int) *schedule {
@@ -96,11 +102,14 @@ func (s *schedule) update(accounts []Account, now time.Time) {
 
 // start returns the jobs that may begin now, and the time at which to call it again. Each job must be passed to finish.
 func (s *schedule) start(now time.Time) (jobs []*job, next time.Time) {
+	if !now.Before(s.probeAt) {
+		s.probe(now)
+	}
 	for len(s.idle) > 0 && !s.idle[0].due.After(now) {
 		s.enqueue(s.nextJob())
 	}
-	next = now.Add(s.Interval)
-	if len(s.idle) > 0 {
+	next = s.probeAt
+	if len(s.idle) > 0 && s.idle[0].due.Before(next) {
 		next = s.idle[0].due
 	}
 	for _, l := range s.lanes {
@@ -128,11 +137,16 @@ func (s *schedule) nextJob() *job {
 		return j
 	}
 	j.host, j.accounts = first.account.Host, []*Account{first.account}
-	for len(j.items) < s.batchSize && len(s.idle) > 0 && s.idle[0].account != nil && s.idle[0].account.Host == j.host {
+	for len(j.items) < s.batchSize && len(s.idle) > 0 && first.joins(s.idle[0]) {
 		it := heap.Pop(&s.idle).(*item)
 		j.items, j.accounts = append(j.items, it), append(j.accounts, it.account)
 	}
 	return j
+}
+
+// joins reports whether two items may be read in one batch. The first has an account.
+func (it *item) joins(other *item) bool {
+	return other.account != nil && other.account.Host == it.account.Host && !it.state.alone && !other.state.alone
 }
 
 // enqueue adds a job to its host's queue. A calendar's first read goes to the front, because somebody is waiting to see
@@ -161,6 +175,9 @@ func (s *schedule) finish(j *job, now time.Time) {
 	if l.running == 0 && len(l.waiting) == 0 && !l.pausedUntil.After(now) {
 		delete(s.lanes, j.host)
 	}
+	if j.granted != "" {
+		s.retryDenied(j.granted, now)
+	}
 	next := s.nextDue(j, now)
 	for i, it := range j.items {
 		var handled *Account
@@ -178,6 +195,7 @@ func (s *schedule) finish(j *job, now time.Time) {
 		default:
 			it.due, it.spread = next, true
 		}
+		it.readAt = now
 		heap.Push(&s.idle, it)
 	}
 }

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"errors"
+	"math"
 	"net/http"
 	"regexp"
 	"slices"
@@ -34,8 +35,8 @@ type StatusError struct {
 func newStatusError(resp *http.Response, code string) *StatusError {
 	e := &StatusError{Status: resp.StatusCode, Code: SafeCode(code)}
 	header := resp.Header.Get("Retry-After")
-	if seconds, err := strconv.ParseUint(header, 10, 31); err == nil {
-		e.retryAfter = time.Duration(seconds) * time.Second
+	if seconds, err := strconv.ParseFloat(header, 64); err == nil && seconds >= 0 && seconds < math.MaxInt32 { // Graph sends fractions
+		e.retryAfter = time.Duration(seconds * float64(time.Second))
 	} else if at, err := http.ParseTime(header); err == nil {
 		e.retryAfter = time.Until(at)
 	}
@@ -68,6 +69,13 @@ func Throttled(err error) (pause time.Duration, throttled bool) {
 	return e.retryAfter, e.Status == http.StatusTooManyRequests ||
 		e.Status == http.StatusServiceUnavailable && e.retryAfter > 0 ||
 		e.Status == http.StatusForbidden && slices.Contains(rateCodes, e.Code)
+}
+
+// Denied reports whether err means that the connector could not sign in or lacks a permission. An administrator who mends
+// that expects the connector to work at once.
+func Denied(err error) bool {
+	_, throttled := Throttled(err)
+	return !throttled && (errors.As(err, new(*TokenError)) || HasStatus(err, http.StatusUnauthorized, http.StatusForbidden))
 }
 
 var codePattern = regexp.MustCompile(`^[\w.]{1,80}$`)

@@ -46,6 +46,7 @@ func TestThrottled(t *testing.T) {
 			{429, "120", "", 2 * time.Minute, true},
 			{429, time.Now().UTC().Add(time.Minute).Format(http.TimeFormat), "", time.Minute, true},
 			{429, "99999999999999999999", "", 0, true},
+			{429, "2.5", "", 2500 * time.Millisecond, true},
 			{429, "-1", "", 0, true},
 			{503, "1", "", time.Second, true},
 			{503, "", "", 0, false},

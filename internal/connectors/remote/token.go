@@ -11,25 +11,39 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/oauth2"
+	"golang.org/x/sync/singleflight"
 )
 
-// failedTokenPause is how long a failure to get a token is remembered. It keeps a wrong secret from being tried once for
-// every calendar.
-const failedTokenPause = 5 * time.Second
+const (
+	// failedTokenPause is how long a failure to get a token is remembered. It keeps a wrong secret from being tried once
+	// for every calendar.
+	failedTokenPause = 5 * time.Second
+	// ReplacePause is the shortest time between two replacements of tokens that have not expired. Permissions are written
+	// into a token, so this is also how long a new permission can stay unnoticed.
+	ReplacePause = 20 * time.Second
+	// replaceAhead is how long before its expiry a token is replaced.
+	replaceAhead = 5 * time.Minute
+)
 
-// Token caches an OAuth access token. It is safe for concurrent use.
+// Token caches an OAuth access token. It is safe for concurrent use. Only requests that have no usable token wait for a
+// new one.
 type Token struct {
 	// Fetch asks for a new token. Its context carries the HTTP client for package oauth2.
 	Fetch func(context.Context) (*oauth2.Token, error)
+	// FixedScope means that every token allows the same, so that status 403 is no reason to ask for another.
+	FixedScope bool
 
-	mu      sync.Mutex
-	token   *oauth2.Token
-	err     error
-	retryAt time.Time // when err is forgotten
+	current  atomic.Pointer[oauth2.Token]
+	expiring atomic.Pointer[oauth2.Token] // the last token that a request has tried to replace ahead of its expiry
+
+	fetching  singleflight.Group // its function owns the fields below
+	replaceAt time.Time          // when a token that has not expired may next be replaced
+	err       error
+	retryAt   time.Time // when err is forgotten
 }
 
 // TokenError is a failure to get a token.
@@ -38,25 +52,52 @@ type TokenError struct{ Err error }
 func (e *TokenError) Error() string { return "the connector could not sign in: " + e.Err.Error() }
 func (e *TokenError) Unwrap() error { return e.Err }
 
-// get returns a valid token. If the cached token is the one given as refused, it fetches a new one.
-func (t *Token) get(ctx context.Context, c *Client, refused *oauth2.Token) (*oauth2.Token, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.token.Valid() && t.token != refused {
-		return t.token, nil
+// get returns a valid token.
+func (t *Token) get(ctx context.Context, c *Client) (*oauth2.Token, error) {
+	token := t.current.Load()
+	if !token.Valid() {
+		return t.replace(ctx, c, token)
 	}
-	if time.Now().Before(t.retryAt) {
-		return nil, t.err
+	// One request fetches the next token, while the others go on with this one.
+	if !token.Expiry.IsZero() && time.Until(token.Expiry) < replaceAhead && t.expiring.Swap(token) != token {
+		if next, err := t.replace(ctx, c, token); err == nil {
+			return next, nil
+		}
 	}
+	return token, nil
+}
+
+// replace returns the successor of a token. That is the token itself if it is valid and the last replacement is recent.
+func (t *Token) replace(ctx context.Context, c *Client, old *oauth2.Token) (*oauth2.Token, error) {
+	next, err, _ := t.fetching.Do("", func() (any, error) {
+		token, now := t.current.Load(), time.Now()
+		switch {
+		case token.Valid() && (token != old || now.Before(t.replaceAt)):
+			return token, nil
+		case now.Before(t.retryAt):
+			return nil, t.err
+		case token.Valid():
+			t.replaceAt = now.Add(ReplacePause)
+		}
+		return t.fetch(ctx, c)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return next.(*oauth2.Token), nil
+}
+
+func (t *Token) fetch(ctx context.Context, c *Client) (*oauth2.Token, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	client := *c.HTTP
 	client.Transport = contextTransport{ctx, c.HTTP.Transport}
 	token, err := t.Fetch(context.WithValue(ctx, oauth2.HTTPClient, &client))
-	if t.token = token; err != nil {
+	if err != nil {
 		t.err, t.retryAt = &TokenError{describeTokenError(err)}, time.Now().Add(failedTokenPause)
 		return nil, t.err
 	}
+	t.current.Store(token)
 	return token, nil
 }
 
@@ -90,7 +131,7 @@ func describeTokenError(err error) error {
 }
 
 // JSON sends a request with a token and decodes the answer. It posts body as JSON, or sends a GET if body is nil. If the
-// token is refused, it tries once more with a new one.
+// token is refused or lacks a permission, it tries once more with a new one.
 func (c *Client) JSON(ctx context.Context, t *Token, address string, body, answer any) (err error) {
 	method, text := http.MethodGet, []byte(nil)
 	if body != nil {
@@ -99,17 +140,24 @@ func (c *Client) JSON(ctx context.Context, t *Token, address string, body, answe
 			return err
 		}
 	}
-	var token *oauth2.Token
-	for range 2 {
-		if token, err = t.get(ctx, c, token); err != nil {
-			return err
-		}
-		err = c.exchangeJSON(ctx, method, address, token, bytes.NewReader(text), answer)
-		if !HasStatus(err, http.StatusUnauthorized) {
-			break
-		}
+	token, err := t.get(ctx, c)
+	if err != nil {
+		return err
 	}
-	return err
+	err = c.exchangeJSON(ctx, method, address, token, bytes.NewReader(text), answer)
+	forbidden := HasStatus(err, http.StatusForbidden)
+	if !Denied(err) || forbidden && t.FixedScope {
+		return err
+	}
+	next, tokenErr := t.replace(ctx, c, token)
+	switch {
+	case forbidden && (tokenErr != nil || next == token): // the token may be good for other requests
+		return err
+	case tokenErr != nil:
+		t.current.CompareAndSwap(token, nil) // so that later requests name the cause too
+		return tokenErr
+	}
+	return c.exchangeJSON(ctx, method, address, next, bytes.NewReader(text), answer)
 }
 
 func (c *Client) exchangeJSON(ctx context.Context, method, address string, token *oauth2.Token, body io.Reader, answer any) error {

@@ -117,7 +117,7 @@ func (r *run) replaceRoster(now time.Time, next roster) {
 	r.subscriber.Watch(now, kept)
 	r.subscriber.Watch(now, next.extensions())
 	r.roster = next
-	r.env.Status.Serving(len(next.owners), len(next.owners))
+	r.env.Status.Covers(len(next.owners), len(next.owners))
 	r.env.Status.Fail("extensions", next.failure())
 	r.metrics.setRoster(next)
 }
@@ -227,6 +227,9 @@ func (s *session) serve(ctx context.Context, leaving bool) error {
 	for {
 		out, sum := s.run.step()
 		s.run.metrics.subscriptions.Set(float64(sum.Active))
+		if sum.Active > 0 {
+			s.run.env.Status.Served(time.Until(out.Next))
+		}
 		// An earlier failure is over only when the server answers, because dialing over UDP proves nothing.
 		if sum.Failure != "" || sum.Heard {
 			s.run.setFailure(sum.Failure)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 
 	"rollcall/internal/connectors/entra"
 	"rollcall/internal/connectors/remote"
@@ -20,44 +21,57 @@ const (
 	maxPause = time.Hour
 )
 
-// pacedGraph sends no request while Graph has asked for a pause. It is safe for concurrent use.
-type pacedGraph struct {
-	*entra.Graph
-	requests *prometheus.CounterVec
+// service is a part of Graph with a permission and a quota of its own. It limits the rate of requests and not their
+// number at once, so a slow one holds up no other. It is safe for concurrent use.
+type service struct {
+	graph      *entra.Graph
+	permission string
+	quota      *rate.Limiter
+	requests   *prometheus.CounterVec
 
 	mu          sync.Mutex
 	pausedUntil time.Time
-	refusal     error // the answer that has asked for the pause
+	refusal     error // the answer that has begun the pause
 }
 
-// call sends a request that needs an application permission. During a pause it returns the error that began it.
-func (g *pacedGraph) call(ctx context.Context, permission, path string, body, answer any) error {
-	g.mu.Lock()
-	paused, err := time.Now().Before(g.pausedUntil), g.refusal
-	g.mu.Unlock()
-	if paused {
+// call sends a request. During a pause it returns the error that began it.
+func (s *service) call(ctx context.Context, path string, body, answer any) error {
+	if err := s.quota.Wait(ctx); err != nil {
 		return err
 	}
-	err = g.JSON(ctx, g.URL+"/v1.0"+path, body, answer)
+	if err := s.paused(); err != nil {
+		return err
+	}
+	err := s.graph.JSON(ctx, s.graph.URL+"/v1.0"+path, body, answer)
 	result := "ok"
 	if asked, throttled := remote.Throttled(err); throttled {
 		result = "throttled"
-		g.pause(min(max(asked, minPause), maxPause), err)
+		s.pause(min(max(asked, minPause), maxPause), err)
 	} else if err != nil {
 		result = "failed"
 	}
-	g.requests.WithLabelValues(result).Inc()
-	if answered(err, http.StatusForbidden) {
-		return fmt.Errorf("%w: grant the application permission %s", err, permission)
+	s.requests.WithLabelValues(result).Inc()
+	if answered(err, http.StatusUnauthorized, http.StatusForbidden) { // a token without any permission may get either
+		return fmt.Errorf("%w: grant the application permission %s", err, s.permission)
 	}
 	return err
 }
 
-func (g *pacedGraph) pause(d time.Duration, refusal error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if until := time.Now().Add(d); until.After(g.pausedUntil) {
-		g.pausedUntil, g.refusal = until, refusal
+func (s *service) paused() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Now().Before(s.pausedUntil) {
+		return s.refusal
+	}
+	return nil
+}
+
+// pause lets no request be sent for a time, unless a pause has begun with the same error.
+func (s *service) pause(d time.Duration, refusal error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if until := time.Now().Add(d); until.After(s.pausedUntil) && !errors.Is(refusal, s.refusal) {
+		s.pausedUntil, s.refusal = until, refusal
 	}
 }
 

@@ -10,15 +10,20 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/internal/connectors/remote"
 	"rollcall/presence"
 )
 
 const (
-	lookups = 8 // concurrent requests for object ids
-	// lookupTime is how long a round may begin lookups. The others wait for the next round, so that polling goes on.
-	lookupTime = 2 * time.Second
-	// lookUpAgain is the time after which a person who was not found is looked up again.
-	lookUpAgain = time.Hour
+	maxFilter = 15 // Microsoft's limit for the values of a filter with "in"
+	// lookupsPerSecond leaves room for a second process. Microsoft allows the smallest tenants 350.
+	lookupsPerSecond = 100
+
+	// lookUpEvery is the time after which an object id is checked, because an address may have passed to another account.
+	lookUpEvery = time.Hour
+	// The shortest and the longest time until a person whom Entra or Teams does not know is looked up again.
+	minLookUp = 20 * time.Second
+	maxLookUp = 5 * time.Minute
 )
 
 var (
@@ -29,54 +34,135 @@ var (
 	objectID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 )
 
-// findIDs gives object ids to the people who have none.
-func (m *mirror) findIDs(ctx context.Context, people []*person) error {
-	people = slices.DeleteFunc(slices.Clone(people), func(p *person) bool { return p.id != "" || time.Now().Before(p.retryAt) })
-	beginning, stop := context.WithTimeout(ctx, lookupTime)
-	defer stop()
-	return each(beginning, m.env, lookups, people, func(p *person) error {
-		id, problem, err := m.findID(ctx, p)
-		if err != nil {
-			stop()
-			return err
+// objectIDOf returns the object id that a user's id contains, or "". Entra's ids are random, so one that the node has
+// computed from a name is none.
+func objectIDOf(mri string) string {
+	id := strings.ToLower(strings.TrimPrefix(mri, "8:orgid:"))
+	if guid, ok := presence.OrgID(mri); !objectID.MatchString(id) || ok && presence.IsNameGUID(guid) {
+		return ""
+	}
+	return id
+}
+
+// names are what a person is looked up by, in lower case.
+type names struct{ login, mail string }
+
+// lookup is the search for one person's account.
+type lookup struct {
+	*person
+	by  names // the person's when the search began
+	ids []string
+}
+
+// account is the part of Graph's resource user that the connector asks for.
+type account struct{ ID, UserPrincipalName, Mail string }
+
+// criterion compares one of a person's names with a property of accounts.
+type criterion struct {
+	property  string
+	ofAccount func(account) string
+	ofPerson  func(names) string
+}
+
+// criteria are tried in their order, until one finds an account.
+var criteria = []criterion{
+	{"userPrincipalName", func(a account) string { return a.UserPrincipalName }, func(n names) string { return n.login }},
+	{"mail", func(a account) string { return a.Mail }, func(n names) string { return n.mail }},
+	{"userPrincipalName", func(a account) string { return a.UserPrincipalName }, func(n names) string { return n.mail }},
+}
+
+// lookUp finds the object ids of up to maxFilter people.
+func (m *mirror) lookUp(ctx context.Context, batch []*lookup) {
+	for i, c := range criteria {
+		named := slices.DeleteFunc(slices.Clone(batch), func(l *lookup) bool { return !strings.Contains(c.ofPerson(l.by), "@") })
+		err := m.search(ctx, c, named)
+		if remote.Denied(err) { // the other batches would get the same answer
+			m.users.pause(minPause, err)
 		}
-		if p.id, p.retryAt = id, (time.Time{}); problem != nil {
-			p.retryAt = time.Now().Add(lookUpAgain)
+		batch = m.finishLookups(batch, err, i == len(criteria)-1)
+	}
+}
+
+// finishLookups finishes the lookups that have found an account, or all of them after an error or the last criterion. It
+// returns the others.
+func (m *mirror) finishLookups(batch []*lookup, err error, last bool) (open []*lookup) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, l := range batch {
+		if len(l.ids) > 0 || err != nil || last {
+			l.finish(err, time.Now())
+		} else {
+			open = append(open, l)
 		}
-		m.env.Status.Report(p.user, "", problem)
+	}
+	return open
+}
+
+// search adds the accounts that one criterion finds. If Graph refuses a name, or its answer does not show whose each
+// account is, the people are searched one by one.
+func (m *mirror) search(ctx context.Context, c criterion, batch []*lookup) error {
+	if len(batch) == 0 {
 		return nil
-	})
+	}
+	values := make([]string, len(batch))
+	for i, l := range batch {
+		values[i] = "'" + strings.ReplaceAll(c.ofPerson(l.by), "'", "''") + "'"
+	}
+	query := url.Values{"$select": {"id,userPrincipalName,mail"}, "$filter": {c.property + " in (" + strings.Join(values, ",") + ")"}}
+	var answer struct {
+		Value []account
+		Next  string `json:"@odata.nextLink"`
+	}
+	err := m.users.call(ctx, "/users?"+strings.ReplaceAll(query.Encode(), "+", "%20"), nil, &answer)
+	refused := answered(err, http.StatusBadRequest)
+	if err != nil && !refused {
+		return err
+	}
+	owns := func(l *lookup, a account) bool {
+		return len(batch) == 1 || strings.EqualFold(c.ofAccount(a), c.ofPerson(l.by))
+	}
+	ownerless := func(a account) bool { return !slices.ContainsFunc(batch, func(l *lookup) bool { return owns(l, a) }) }
+	if len(batch) > 1 && (refused || answer.Next != "" || slices.ContainsFunc(answer.Value, ownerless)) {
+		for i := range batch {
+			if err := m.search(ctx, c, batch[i:i+1]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for _, l := range batch {
+		for _, a := range answer.Value {
+			if owns(l, a) {
+				l.ids = append(l.ids, strings.ToLower(a.ID))
+			}
+		}
+	}
+	return nil
 }
 
-// findID returns a person's object id, or why they have none. The principal name counts before the mail address.
-func (m *mirror) findID(ctx context.Context, p *person) (id string, problem, err error) {
-	if m.FindBy == byID {
-		if id = strings.ToLower(strings.TrimPrefix(p.user, "8:orgid:")); !objectID.MatchString(id) || derivesFromName(p.user) {
-			return "", errNoObjectID, nil
-		}
-		return id, nil, nil
+// finish gives the person the result. err is why the search has stopped early, if it has.
+func (l *lookup) finish(err error, now time.Time) {
+	l.lookingUp = false
+	if l.by != l.names { // the directory has changed meanwhile
+		return
 	}
-	for _, by := range [][2]string{{"userPrincipalName", p.login}, {"mail", p.mail}, {"userPrincipalName", p.mail}} {
-		if !strings.Contains(by[1], "@") {
-			continue
+	l.lookUpAt = now.Add(lookUpEvery)
+	switch {
+	case len(l.ids) == 1:
+		l.setID(l.ids[0])
+		if l.refused { // no poll will plan the next lookup soon
+			l.lookUpAt = now.Add(maxLookUp)
 		}
-		var answer struct{ Value []struct{ ID string } }
-		query := url.Values{"$select": {"id"}, "$filter": {by[0] + " eq '" + strings.ReplaceAll(by[1], "'", "''") + "'"}}
-		switch err := m.graph.call(ctx, "User.ReadBasic.All", "/users?"+strings.ReplaceAll(query.Encode(), "+", "%20"), nil, &answer); {
-		case answered(err, http.StatusBadRequest): // Graph cannot compare this text
-		case err != nil:
-			return "", nil, err
-		case len(answer.Value) > 1:
-			return "", errAmbiguous, nil
-		case len(answer.Value) == 1:
-			return strings.ToLower(answer.Value[0].ID), nil, nil
+	case len(l.ids) > 1:
+		l.setID("")
+		l.miss(errAmbiguous, false, now)
+	case err == nil:
+		l.setID("")
+		l.miss(errNotAtEntra, false, now)
+	default: // an id that was found earlier stays
+		l.lookUpAt = now.Add(retryAfter)
+		if l.id == "" {
+			l.reading.note(err, l.known, now)
 		}
 	}
-	return "", errNotAtEntra, nil
-}
-
-// derivesFromName reports whether the node has computed a user's id from a name. Entra's ids are random.
-func derivesFromName(mri string) bool {
-	id, ok := presence.OrgID(mri)
-	return ok && presence.IsNameGUID(id)
 }

@@ -1,48 +1,46 @@
 package teams
 
 import (
+	"cmp"
 	"context"
-	"maps"
+	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	"rollcall/client"
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/entra"
 )
 
-// failingAfter is how long a part must keep failing until the connector says so, if that part has ever worked.
-const failingAfter = time.Minute
+const (
+	// scanEvery is the longest time between two looks for work that is due.
+	scanEvery = time.Second
+	// refusedPerScan keeps the requests for refused ids from using up the quota.
+	refusedPerScan = 4
+)
 
-// person is what the connector knows about one person. In each step of a round, one goroutine has it.
-type person struct {
-	user, login, mail string
-	listed            bool // false after the person has left the list, until their session is cleared
-
-	id       string    // Entra's object id in lower case; empty while it is unknown
-	retryAt  time.Time // if not zero, Graph has refused or not found the person, and is asked again then
-	status   status    // what Teams has said last
-	polled   time.Time // when it said so
-	activeAt time.Time // when it last said that the person is active
-
-	published status
-	unsure    bool // the last publish has failed, and may have been stored all the same
-	renewAt   time.Time
-	expires   time.Time // the latest time at which the session at the node can end
-}
-
-// mirror is one run of the connector.
+// mirror is one run of the connector. Each batch of people is looked up, polled and published by itself, and a person is
+// in at most one request of each kind. That bounds the goroutines.
 type mirror struct {
 	*Connector
-	env     *connectors.Env
-	graph   *pacedGraph
-	people  map[string]*person   // by user
-	worked  map[string]time.Time // when each part has last worked
-	metrics metrics
+	env              *connectors.Env
+	users, presences *service
+	publishers       *semaphore.Weighted
+	metrics          metrics
+	workers          sync.WaitGroup
+
+	mu          sync.Mutex
+	people      map[string]*person // by user
+	nextRound   time.Time          // when everybody is polled again; a common time keeps the batches full
+	answeredAt  time.Time          // when Graph has last answered a poll
+	publishedAt time.Time          // when a node has last accepted a publish
 }
 
 type metrics struct {
@@ -52,7 +50,7 @@ type metrics struct {
 
 func newMirror(c *Connector, env *connectors.Env, graph *entra.Graph) *mirror {
 	with := promauto.With(env.Metrics)
-	m := &mirror{Connector: c, env: env, people: map[string]*person{}, worked: map[string]time.Time{}, metrics: metrics{
+	m := &mirror{Connector: c, env: env, people: map[string]*person{}, publishers: semaphore.NewWeighted(publishers), metrics: metrics{
 		requests: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "rollcall_connector_teams_requests_total", Help: "Requests to Microsoft Graph, by result: ok, throttled or failed.",
 		}, []string{"result"}),
@@ -63,13 +61,17 @@ func newMirror(c *Connector, env *connectors.Env, graph *entra.Graph) *mirror {
 			Name: "rollcall_connector_teams_people_online", Help: "People whose state is mirrored from Microsoft Teams.",
 		}),
 	}}
-	m.graph = &pacedGraph{Graph: graph, requests: m.metrics.requests}
+	m.users = &service{graph: graph, permission: "User.ReadBasic.All", quota: rate.NewLimiter(lookupsPerSecond, 1), requests: m.metrics.requests}
+	m.presences = &service{graph: graph, permission: "Presence.Read.All", quota: rate.NewLimiter(pollsPerSecond, pollBurst), requests: m.metrics.requests}
 	return m
 }
 
 func (m *mirror) run(ctx context.Context) {
-	lists, ticker := m.env.People(ctx, m.Group), time.NewTicker(m.Interval)
-	defer ticker.Stop()
+	ctx, cancel := context.WithCancel(ctx)
+	defer m.workers.Wait()
+	defer cancel()
+	lists, timer := m.env.People(ctx, m.Group), time.NewTimer(scanEvery)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -79,93 +81,155 @@ func (m *mirror) run(ctx context.Context) {
 				return
 			}
 			m.update(list)
-			ticker.Reset(m.Interval)
-		case <-ticker.C:
+		case <-timer.C:
 		}
-		m.round(ctx)
+		timer.Reset(m.scan(ctx))
 	}
 }
 
-// update takes a new list of people.
+// start calls f in a goroutine that run waits for.
+func (m *mirror) start(f func()) {
+	m.workers.Go(func() {
+		defer m.env.Panics.All("mirroring Microsoft Teams")
+		f()
+	})
+}
+
+// update takes a new list of people, and begins a round.
 func (m *mirror) update(list []client.Person) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
 	for _, p := range m.people {
 		p.listed = false
 	}
 	for _, entry := range list {
-		p, login := m.people[entry.User], ""
-		if entry.Account != nil {
-			login = entry.Account.Login
-		}
+		p := m.people[entry.User]
 		if p == nil {
 			p = &person{user: entry.User}
 			m.people[p.user] = p
 		}
-		if p.listed = true; m.FindBy == byAddress && (p.login != login || p.mail != entry.Mail) {
-			p.login, p.mail, p.id, p.retryAt = login, entry.Mail, "", time.Time{}
+		p.listed = true
+		m.identify(p, entry, now)
+	}
+	for _, p := range m.people {
+		if !p.refused || !p.listed {
+			p.pollAt = time.Time{}
 		}
 	}
-	m.env.Status.Serving(len(list), len(list))
+	m.nextRound = now
+	m.env.Status.Covers(len(list), len(list))
 }
 
-func (m *mirror) round(ctx context.Context) {
-	began, everybody := time.Now(), slices.Collect(maps.Values(m.people))
-	listed := slices.DeleteFunc(slices.Clone(everybody), func(p *person) bool { return !p.listed })
-	if len(listed) > 0 {
-		m.report(ctx, "finding people at Entra", m.findIDs(ctx, listed))
-		m.report(ctx, "Microsoft Teams", m.poll(ctx, listed))
+// identify takes a person's object id from their entry, or the names by which it is looked up.
+func (m *mirror) identify(p *person, entry client.Person, now time.Time) {
+	if m.FindBy == byID {
+		p.setID(objectIDOf(p.user))
+		if p.id == "" {
+			p.reading.note(errNoObjectID, false, now)
+		}
+		return
 	}
-	m.report(ctx, "publishing", m.publish(ctx, everybody, began))
-	online := 0
-	for _, p := range everybody {
-		if time.Now().Before(p.expires) {
-			online++
-		} else if !p.listed {
+	n := names{mail: strings.ToLower(entry.Mail)}
+	if entry.Account != nil {
+		n.login = strings.ToLower(entry.Account.Login)
+	}
+	if n != p.names {
+		p.names, p.lookUpAt = n, time.Time{}
+		p.setID("")
+	}
+}
+
+// scan starts the requests that are due and updates the status. It returns the time until the next scan.
+func (m *mirror) scan(ctx context.Context) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	if !now.Before(m.nextRound) {
+		m.nextRound = now.Add(m.Interval)
+	}
+	m.startLookups(ctx, now)
+	m.startPolls(ctx, now)
+	m.clearLeavers(ctx, now)
+	m.report(now)
+	return min(scanEvery, m.nextRound.Sub(now))
+}
+
+func (m *mirror) startLookups(ctx context.Context, now time.Time) {
+	if m.FindBy != byAddress {
+		return
+	}
+	var due []*lookup
+	for _, p := range m.people {
+		if p.listed && !p.lookingUp && !now.Before(p.lookUpAt) {
+			p.lookingUp = true
+			due = append(due, &lookup{person: p, by: p.names})
+		}
+	}
+	for batch := range slices.Chunk(due, maxFilter) {
+		m.start(func() { m.lookUp(ctx, batch) })
+	}
+}
+
+func (m *mirror) startPolls(ctx context.Context, now time.Time) {
+	var together, alone []*question
+	for _, p := range m.people {
+		switch {
+		case !p.listed || p.id == "" || p.polling || now.Before(p.pollAt):
+			continue
+		case !p.refused:
+			together = append(together, &question{person: p, asked: p.id})
+		case len(alone) < refusedPerScan:
+			alone = append(alone, &question{person: p, asked: p.id})
+		default:
+			continue
+		}
+		p.polling, p.pollAt = true, m.nextRound
+	}
+	for batch := range slices.Chunk(together, maxBatch) {
+		m.start(func() { m.poll(ctx, batch) })
+	}
+	for batch := range slices.Chunk(alone, 1) {
+		m.start(func() { m.poll(ctx, batch) })
+	}
+}
+
+// clearLeavers clears the sessions of those who have left the list, once in a round, and then forgets them.
+func (m *mirror) clearLeavers(ctx context.Context, now time.Time) {
+	var due []*person
+	for _, p := range m.people {
+		switch {
+		case p.listed:
+		case !p.sending && !now.Before(p.expires):
 			delete(m.people, p.user)
 			m.env.Status.Report(p.user, "", nil)
+		case !now.Before(p.pollAt):
+			p.status, p.confirmed, p.pollAt = status{}, true, m.nextRound
+			due = append(due, p)
 		}
 	}
+	m.publish(ctx, due, now)
+}
+
+// report passes the changed problems on. Publishing fails as a whole if no node has accepted anything since it began to
+// fail for somebody, because most people may be offline and need no publish.
+func (m *mirror) report(now time.Time) {
+	var publishing error
+	online := 0
+	for _, p := range m.people {
+		if now.Before(p.expires) {
+			online++
+		} else {
+			p.publishing = trouble{}
+		}
+		if problem := p.problem(now); !errors.Is(problem, p.reported) {
+			p.reported = problem
+			m.env.Status.Report(p.user, "", problem)
+		}
+		if !m.publishedAt.After(p.publishing.since) {
+			publishing = cmp.Or(publishing, p.publishing.shown(now))
+		}
+	}
+	m.env.Status.Fail("publishing", publishing)
 	m.metrics.online.Set(float64(online))
-}
-
-// report records the outcome of a part of a round.
-func (m *mirror) report(ctx context.Context, part string, err error) {
-	switch last, ever := m.worked[part]; {
-	case ctx.Err() != nil:
-	case err == nil:
-		m.worked[part] = time.Now()
-		m.env.Status.Fail(part, nil)
-	case !ever || !last.IsZero() && time.Since(last) >= failingAfter:
-		m.worked[part] = time.Time{}
-		m.env.Log.Warn("the mirror of Microsoft Teams has a problem", "part", part, "problem", err)
-		fallthrough
-	case last.IsZero():
-		m.env.Status.Fail(part, err)
-	}
-}
-
-// each calls f for the items in their order, so many at once, until ctx is done. It returns the first error.
-func each[T any](ctx context.Context, env *connectors.Env, concurrency int, items []T, f func(T) error) (first error) {
-	var mu sync.Mutex
-	var workers sync.WaitGroup
-	for range min(concurrency, len(items)) {
-		workers.Go(func() {
-			defer env.Panics.All("mirroring Microsoft Teams")
-			for err := error(nil); ; {
-				mu.Lock()
-				if first == nil {
-					first = err
-				}
-				if len(items) == 0 || ctx.Err() != nil {
-					mu.Unlock()
-					return
-				}
-				item := items[0]
-				items = items[1:]
-				mu.Unlock()
-				err = f(item)
-			}
-		})
-	}
-	workers.Wait()
-	return first
 }

@@ -1,6 +1,7 @@
 package teams
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -25,14 +26,17 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // world runs connectors in virtual time, against a stand-in for a node that keeps sessions for five minutes.
 type world struct {
-	*service
-	lists []chan []client.Person
+	*tenant
+	lists    []chan []client.Person
+	interval time.Duration // of new processes, if not the default
 
-	nodeMu   sync.Mutex
-	sessions map[string]session // by user
-	changes  int                // publishes that a watcher would notice
-	renewals []time.Time
-	refusal  string
+	nodeMu    sync.Mutex
+	sessions  map[string]session // by user
+	changes   int                // publishes that a watcher would notice
+	renewals  []time.Time
+	refusal   string
+	nodeDelay time.Duration // of every publish
+	stalled   string        // a user whose publishes are not answered
 }
 
 type session struct {
@@ -49,6 +53,9 @@ func (w *world) publish(out http.ResponseWriter, r *http.Request) {
 	var s struct{ Source, Key, User, Availability, Activity string }
 	if _ = json.Unmarshal(body, &s); s.Source != "app" || s.Key != "teams" || strings.Contains(string(body), calendartest.Secret) {
 		w.t.Errorf("the node gets %s", body)
+	}
+	if !calendartest.Delay(r, w.nodeDelay) || s.User == w.stalled && !calendartest.Delay(r, time.Hour) {
+		return
 	}
 	before, next := w.shown(s.User), session{strings.Trim(s.Availability+"/"+s.Activity, "/"), time.Now().Add(5 * time.Minute)}
 	w.nodeMu.Lock()
@@ -89,6 +96,7 @@ func (w *world) start(findBy string) (m *mirror, stop func()) {
 	api, err := client.NewAPI(client.Config{Server: "http://127.0.0.1:1", Token: client.StaticToken("key"), HTTP: &http.Client{Transport: calendartest.Transport(w.publish)}})
 	testkit.Must(w.t, err)
 	m, lists := w.mirror(api), make(chan []client.Person, 1)
+	m.Interval = cmp.Or(w.interval, m.Interval)
 	m.FindBy, m.env.People = findBy, func(context.Context, string) <-chan []client.Person { return lists }
 	w.lists = append(w.lists, lists)
 	ctx, stop := context.WithCancel(w.t.Context())
@@ -120,7 +128,7 @@ func wait(d time.Duration) {
 }
 
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
-	synctest.Test(t, func(t *testing.T) { test(t, &world{service: newService(t), sessions: map[string]session{}}) })
+	synctest.Test(t, func(t *testing.T) { test(t, &world{tenant: newTenant(t), sessions: map[string]session{}}) })
 }
 
 func TestThreeRequestsARoundAndOneBadID(t *testing.T) {
@@ -173,16 +181,16 @@ func TestRenewalsAreSpreadAndOneOfTwoProcessesMayDie(t *testing.T) {
 }
 
 func TestFaultsOfGraph(t *testing.T) {
-	for failure, fault := range map[string]func(*service){
-		"503 Service Unavailable":      func(s *service) { s.status = http.StatusServiceUnavailable },
-		"AADSTS7000222":                func(s *service) { s.expired = true },
-		"permission Presence.Read.All": func(s *service) { s.status = http.StatusForbidden },
+	for failure, fault := range map[string]func(*tenant){
+		"503 Service Unavailable":      func(s *tenant) { s.status = http.StatusServiceUnavailable },
+		"AADSTS7000222":                func(s *tenant) { s.expired = true },
+		"permission Presence.Read.All": func(s *tenant) { s.status = http.StatusForbidden },
 	} {
 		inWorld(t, func(t *testing.T, w *world) {
 			m, _ := w.start(byID)
 			w.list(w.available(50))
 			fail := func(d time.Duration) string {
-				w.change(func() { fault(w.service) })
+				w.change(func() { fault(w.tenant) })
 				wait(d)
 				defer w.change(func() { w.status, w.expired = 0, false })
 				return m.env.Status.Snapshot().Failure
@@ -198,7 +206,7 @@ func TestFaultsOfGraph(t *testing.T) {
 				t.Errorf("the failure is %q, want %q", got, failure)
 			}
 			w.want(0, "")
-			wait(m.Interval)
+			wait(m.Interval + scanEvery)
 			if w.want(0, "Available/Available"); m.env.Status.Snapshot().Failure != "" {
 				t.Errorf("the failure stays: %+v", m.env.Status.Snapshot())
 			}
@@ -221,6 +229,12 @@ func TestNoRequestComesEarlyAfterThrottling(t *testing.T) {
 	})
 }
 
+func remembered(m *mirror) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.people)
+}
+
 func TestPeopleWhoLeaveTheListAreClearedAndForgotten(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		m, _ := w.start(byID)
@@ -238,34 +252,35 @@ func TestPeopleWhoLeaveTheListAreClearedAndForgotten(t *testing.T) {
 		wait(m.Interval)
 		w.want(1, "")
 		wait(10 * time.Minute)
-		if w.want(1, ""); slices.Contains(slices.Concat(w.polls...), guid(1)) || len(m.people) != 1 {
-			t.Errorf("%d people are remembered, and Graph was asked for %v", len(m.people), w.polls[0])
+		if w.want(1, ""); slices.Contains(slices.Concat(w.polls...), guid(1)) || remembered(m) != 1 {
+			t.Errorf("%d people are remembered, and Graph was asked for %v", remembered(m), w.polls[0])
 		}
 	})
 }
 
 func TestFindByAddress(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		w.accounts = map[string]string{
-			"userPrincipalName eq 'a@corp.example'": guid(10), "mail eq 'a@example.com'": guid(99), "mail eq 'o''neil+x@example.com'": guid(11),
-			"mail eq 'shared@example.com'": guid(12) + " " + guid(13), "mail eq 'new@example.com'": guid(14),
-		}
+		w.setAccounts(
+			account{guid(10), "A@corp.example", ""}, account{guid(99), "other@corp.example", "a@example.com"},
+			account{guid(11), "b@corp.example", "O'Neil+x@example.com"}, account{guid(14), "new@example.com", ""},
+			account{guid(12), "c@corp.example", "shared@example.com"}, account{guid(13), "d@corp.example", "shared@example.com"},
+		)
 		w.pairs = map[string]string{guid(10): "Busy/Busy", guid(11): "Away/Away", guid(12): "Away/Away", guid(3): "Away/Away", guid(14): "Busy/InACall"}
 		people := []client.Person{
 			{User: mri(0), Mail: "a@example.com", Account: &messages.AccountJSON{Login: "a@corp.example"}},
 			{User: mri(1), Mail: "o'neil+x@example.com"}, {User: mri(2), Mail: "shared@example.com"}, {User: mri(3), Mail: "guest@example.org"},
+			{User: mri(4), Mail: strings.Repeat("x", 120) + "@example.com"}, // Graph refuses a filter with this one
 		}
 		m, _ := w.start(byAddress)
 		w.list(people)
+		wait(2 * time.Second)
 		for n, pair := range []string{"Busy/Busy", "Away/Away", "", ""} {
 			w.want(n, pair)
 		}
-		wait(time.Minute)
-		if problems := m.env.Status.Snapshot().Problems; len(problems) != 2 || len(w.times) != 3 {
-			t.Errorf("%d requests in 30 s, and the problems %+v", len(w.times), problems)
-		}
+		wantProblems(t, m, map[int]string{2: "several accounts", 3: "no account", 4: "no account"})
 		people[3].Mail = "new@example.com"
 		w.list(people)
+		wait(2 * time.Second)
 		w.want(3, "Busy/InACall")
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -23,33 +24,58 @@ import (
 
 type object = map[string]any
 
-// service is a mock of Entra's token endpoint and of Graph, with their documented limits.
-type service struct {
+// tenant is a mock of Entra's token endpoint and of Graph, with their documented limits.
+type tenant struct {
 	t *testing.T
 
-	mu        sync.Mutex
-	pairs     map[string]string // "Busy/InACall" by object id; everybody else is offline
-	accounts  map[string]string // object ids by the filter that finds them
-	bad       string            // an id for which a whole request is refused
-	status    int               // of all answers of Graph, if not 0
-	expired   bool              // the secret has expired
-	polls     [][]string
+	mu      sync.Mutex
+	pairs   map[string]string    // "Busy/InACall" by object id; Teams does not know anybody else
+	index   map[string][]account // the accounts at Entra by "PROPERTY VALUE"
+	roles   string               // the permissions that new tokens get
+	delay   time.Duration        // of every answer
+	slow    string               // a text for which the next request that has it is not answered
+	bad     string               // an id for which a whole request is refused
+	omitted string               // an id that is left out of answers
+	status  int                  // of all answers of Graph, if not 0
+	expired bool                 // the secret has expired
+
+	polls           [][]string
+	lookups, tokens int
+	quotas          map[string]*quota // by path
+}
+
+// quota is Microsoft's limit on the requests to one service.
+type quota struct {
+	most      int
+	per       time.Duration
 	times     []time.Time
 	notBefore time.Time
 }
 
-func newService(t *testing.T) *service { return &service{t: t, pairs: map[string]string{}} }
+const (
+	tokenPath     = "/example.com/oauth2/v2.0/token"
+	usersPath     = "/v1.0/users"
+	presencesPath = "/v1.0/communications/getPresencesByUserId"
+)
+
+var permissions = map[string]string{usersPath: "User.ReadBasic.All", presencesPath: "Presence.Read.All"}
+
+func newTenant(t *testing.T) *tenant {
+	return &tenant{t: t, pairs: map[string]string{}, roles: "User.ReadBasic.All,Presence.Read.All", quotas: map[string]*quota{
+		usersPath: {most: 3500, per: 10 * time.Second}, presencesPath: {most: 1500, per: 30 * time.Second},
+	}}
+}
 
 func guid(n int) string { return fmt.Sprintf("abcdef00-0000-4000-8000-%012d", n) }
 func mri(n int) string  { return "8:orgid:" + guid(n) }
 
-func (s *service) change(f func()) {
+func (s *tenant) change(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f()
 }
 
-func (s *service) set(id, pair string) { s.change(func() { s.pairs[id] = pair }) }
+func (s *tenant) set(id, pair string) { s.change(func() { s.pairs[id] = pair }) }
 
 func answer(w http.ResponseWriter, status int, body object) {
 	w.Header().Set("Content-Type", "application/json")
@@ -61,52 +87,105 @@ func refuse(w http.ResponseWriter, status int) {
 	answer(w, status, object{"error": object{"code": "Refused", "message": calendartest.Secret}})
 }
 
-func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// setAccounts replaces the accounts at Entra.
+func (s *tenant) setAccounts(accounts ...account) {
+	s.change(func() {
+		s.index = map[string][]account{}
+		for _, a := range accounts {
+			for _, key := range []string{"userPrincipalName " + strings.ToLower(a.UserPrincipalName), "mail " + strings.ToLower(a.Mail)} {
+				s.index[key] = append(s.index[key], a)
+			}
+		}
+	})
+}
+
+// admit counts a request against its quota, and returns how long its answer takes.
+func (s *tenant) admit(r *http.Request) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Now()
-	s.times = append(slices.DeleteFunc(s.times, func(at time.Time) bool { return now.Sub(at) >= 30*time.Second }), now)
-	if len(s.times) > 1500 || now.Before(s.notBefore) {
-		s.t.Errorf("request %d within 30 s comes at %v, and the pause ends at %v", len(s.times), now, s.notBefore)
+	if q, now := s.quotas[r.URL.Path], time.Now(); q != nil {
+		for q.times = append(q.times, now); now.Sub(q.times[0]) >= q.per; {
+			q.times = q.times[1:]
+		}
+		if len(q.times) > q.most || now.Before(q.notBefore) {
+			s.t.Errorf("request %d within %v comes at %v, and the pause ends at %v", len(q.times), q.per, now, q.notBefore)
+		}
 	}
+	if s.slow != "" && (strings.Contains(r.URL.Query().Get("$filter"), s.slow) || calendartest.Mentions(r, s.slow)) {
+		s.slow = ""
+		return time.Hour
+	}
+	return s.delay
+}
+
+func (s *tenant) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !calendartest.Delay(r, s.admit(r)) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	roles, signedIn := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "+calendartest.Secret)
 	switch {
-	case r.URL.Path == "/example.com/oauth2/v2.0/token" && s.expired:
+	case r.URL.Path == tokenPath && s.expired:
 		answer(w, http.StatusUnauthorized, object{"error": "invalid_client", "error_description": "AADSTS7000222: expired"})
-	case r.URL.Path == "/example.com/oauth2/v2.0/token":
-		answer(w, http.StatusOK, object{"token_type": "Bearer", "expires_in": 3599, "access_token": calendartest.Secret})
-	case s.expired || r.Header.Get("Authorization") != "Bearer "+calendartest.Secret:
+	case r.URL.Path == tokenPath:
+		s.tokens++
+		answer(w, http.StatusOK, object{"token_type": "Bearer", "expires_in": 3599, "access_token": calendartest.Secret + s.roles})
+	case s.expired || !signedIn:
 		refuse(w, http.StatusUnauthorized)
+	case !strings.Contains(roles, permissions[r.URL.Path]):
+		refuse(w, http.StatusForbidden)
 	case s.status == http.StatusTooManyRequests:
-		s.status, s.notBefore = 0, now.Add(95*time.Second)
+		s.status, s.quotas[r.URL.Path].notBefore = 0, time.Now().Add(95*time.Second)
 		w.Header().Set("Retry-After", "95")
 		refuse(w, http.StatusTooManyRequests)
 	case s.status != 0:
 		refuse(w, s.status)
-	case r.URL.Path == "/v1.0/users":
-		found := []object{}
-		for id := range strings.FieldsSeq(s.accounts[r.URL.Query().Get("$filter")]) {
-			found = append(found, object{"id": id})
-		}
-		answer(w, http.StatusOK, object{"value": found})
+	case r.URL.Path == usersPath:
+		s.users(w, r)
 	default:
 		s.presences(w, r)
 	}
 }
 
+var filterValue = regexp.MustCompile(`'((?:[^']|'')*)'`)
+
+// users serves a filter with "in", which may have 15 values of 120 characters.
+func (s *tenant) users(w http.ResponseWriter, r *http.Request) {
+	s.lookups++
+	property, list, _ := strings.Cut(r.URL.Query().Get("$filter"), " in ")
+	values, found := filterValue.FindAllStringSubmatch(list, -1), []account{}
+	for _, value := range values {
+		if len(values) > 15 || len(value[1]) > 120 {
+			refuse(w, http.StatusBadRequest)
+			return
+		}
+		for _, a := range s.index[property+" "+strings.ReplaceAll(value[1], "''", "'")] {
+			if !slices.Contains(found, a) {
+				found = append(found, a)
+			}
+		}
+	}
+	answer(w, http.StatusOK, object{"value": found})
+}
+
 // presences answers in reverse order, and with the ids in upper case.
-func (s *service) presences(w http.ResponseWriter, r *http.Request) {
+func (s *tenant) presences(w http.ResponseWriter, r *http.Request) {
 	var request struct{ IDs []string }
 	_ = json.NewDecoder(r.Body).Decode(&request)
 	s.polls = append(s.polls, request.IDs)
-	if r.URL.Path != "/v1.0/communications/getPresencesByUserId" || len(request.IDs) > 650 || slices.Contains(request.IDs, s.bad) {
+	if r.URL.Path != presencesPath || len(request.IDs) > 650 || slices.Contains(request.IDs, s.bad) {
 		refuse(w, http.StatusBadRequest)
 		return
 	}
-	var all []object
+	all := []object{}
 	for _, id := range slices.Backward(request.IDs) {
 		availability, activity, known := strings.Cut(s.pairs[id], "/")
 		if !known {
-			availability, activity = "Offline", "Offline"
+			availability, activity = "PresenceUnknown", "PresenceUnknown"
+		}
+		if id == s.omitted {
+			continue
 		}
 		all = append(all, object{
 			"id": strings.ToUpper(id), "availability": availability, "activity": activity,
@@ -119,7 +198,7 @@ func (s *service) presences(w http.ResponseWriter, r *http.Request) {
 }
 
 // mirror returns a connector between the mock and a node. It fails the test if Teams' texts reach its log or status.
-func (s *service) mirror(api *client.API) *mirror {
+func (s *tenant) mirror(api *client.API) *mirror {
 	c := Type.New().(*Connector)
 	c.Tenant, c.ClientID, c.LoginURL, c.GraphURL = "example.com", "app", "https://graph.test", "https://graph.test"
 	c.ClientSecretFile = connectors.SecretFile(filepath.Join(s.t.TempDir(), "secret"))
@@ -137,7 +216,7 @@ func (s *service) mirror(api *client.API) *mirror {
 }
 
 // requests returns the number of polls.
-func (s *service) requests() (n int) {
+func (s *tenant) requests() (n int) {
 	s.change(func() { n = len(s.polls) })
 	return n
 }

@@ -17,7 +17,7 @@ import (
 
 // office is a real node at which Alice is mirrored and Bob looks at her. The test runs the rounds.
 type office struct {
-	*service
+	*tenant
 	node            *gatewaytest.Node
 	m               *mirror
 	app, alice, bob *client.API
@@ -26,7 +26,7 @@ type office struct {
 }
 
 func newOffice(t *testing.T) *office {
-	o, transport := &office{service: newService(t), user: gatewaytest.MRI(t, "alice")}, &http.Transport{}
+	o, transport := &office{tenant: newTenant(t), user: gatewaytest.MRI(t, "alice")}, &http.Transport{}
 	o.node = gatewaytest.Start(t, gatewaytest.Options{Now: func() time.Time { return time.Now().Add(time.Duration(o.ahead.Load())) }})
 	t.Cleanup(transport.CloseIdleConnections)
 	connect := func(token string) *client.API {
@@ -49,10 +49,12 @@ func (o *office) after(pair string) client.Presence {
 	o.t.Helper()
 	o.ahead.Add(int64(time.Second)) // stays within her rate of publishes
 	o.set(strings.TrimPrefix(o.user, "8:orgid:"), pair)
-	o.m.people[o.user].renewAt = time.Time{}
-	o.m.round(o.t.Context())
-	if r := o.m.env.Status.Snapshot(); r.Failure != "" || o.m.people[o.user].unsure {
-		o.t.Fatalf("%s: %+v", pair, r)
+	p := o.m.people[o.user]
+	p.renewAt, p.pollAt = time.Time{}, time.Time{}
+	o.m.scan(o.t.Context())
+	o.m.workers.Wait()
+	if !p.confirmed || p.publishing.err != nil {
+		o.t.Fatalf("%s: %+v", pair, p)
 	}
 	seen, err := o.bob.Read(o.t.Context(), o.user)
 	testkit.Must(o.t, err)

@@ -1,14 +1,11 @@
 package teams
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"rollcall/internal/connectors/remote"
@@ -16,83 +13,138 @@ import (
 
 const (
 	maxBatch = 650 // Microsoft's limit for one request
-	polls    = 4   // concurrent requests
-	// halvingsPerSecond limits the search for refused ids. Each takes two requests, and Microsoft allows at least 50 a second.
-	halvingsPerSecond = 12
+	// pollsPerSecond and pollBurst leave room for a second process. Microsoft allows at least 1,500 requests in 30 s.
+	pollsPerSecond = 20
+	pollBurst      = 100
+	// maxHalvings limits the search for refused ids in one batch. The first takes ten.
+	maxHalvings = 48
 	// askAgain is the time after which Graph is asked again for an id that it has refused.
 	askAgain = 10 * time.Minute
 )
 
-// poll asks Graph for the status of everybody who has an object id. An id that it has refused gets a request of its own.
-func (m *mirror) poll(ctx context.Context, people []*person) error {
-	var together []*person
-	var batches [][]*person
-	for _, p := range people {
-		switch {
-		case p.id == "" || time.Now().Before(p.retryAt):
-		case p.retryAt.IsZero():
-			together = append(together, p)
-		case len(batches) < halvingsPerSecond:
-			batches = append(batches, []*person{p})
-		}
+var (
+	errOmitted = errors.New("the answer of Teams omits this person")
+	// errUnknown has the likely cause of PresenceUnknown for each value of find-by.
+	errUnknown = map[string]error{
+		byID:      errors.New("no Teams account has this user id: set find-by: address unless people sign in at Entra, or check the licence"),
+		byAddress: errors.New("this person's account is unknown to Teams: check its licence, or set group to those who have one"),
 	}
-	var round pollRound
-	round.halvings.Store(int64(m.Interval/time.Second) * halvingsPerSecond)
-	batches = append(slices.Collect(slices.Chunk(together, maxBatch)), batches...)
-	err := each(ctx, m.env, polls, batches, func(batch []*person) error { return m.pollBatch(ctx, batch, &round) })
-	for p, refusal := range round.refused.Range {
-		if !round.answered.Load() { // Graph refuses everything, so no id is to blame
-			return refusal.(error)
-		}
-		p.(*person).retryAt = time.Now().Add(askAgain)
-		m.env.Status.Report(p.(*person).user, "", fmt.Errorf("the request for this person is refused: %w", refusal.(error)))
-	}
-	return err
+)
+
+// question is a person in a poll.
+type question struct {
+	*person
+	asked   string // the person's object id when the poll began
+	refusal error  // Graph's answer to a request for only this id
 }
 
-// pollRound is what the concurrent requests of one poll share.
-type pollRound struct {
-	halvings atomic.Int64 // how many are left
-	answered atomic.Bool
-	refused  sync.Map // the error for each *person whose own request was refused
-}
-
-// pollBatch halves a batch that Graph refuses, so that a bad id affects only its owner.
-func (m *mirror) pollBatch(ctx context.Context, batch []*person, round *pollRound) error {
-	ids := make([]string, len(batch))
-	for i, p := range batch {
-		ids[i] = p.id
-	}
-	var answer struct {
-		Value []struct{ ID, Availability, Activity string }
-	}
-	err := m.graph.call(ctx, "Presence.Read.All", "/communications/getPresencesByUserId", map[string]any{"ids": ids}, &answer)
-	switch refused := answered(err, http.StatusBadRequest, http.StatusNotFound); {
-	case refused && len(batch) == 1:
-		round.refused.Store(batch[0], err)
-		return nil
-	case refused && round.halvings.Add(-1) >= 0:
-		return cmp.Or(m.pollBatch(ctx, batch[:len(batch)/2], round), m.pollBatch(ctx, batch[len(batch)/2:], round))
-	case err != nil:
-		return err
-	case answer.Value == nil:
-		return remote.ErrMalformed
-	}
-	round.answered.Store(true)
-	now, found := time.Now(), make(map[string]status, len(batch))
-	for _, v := range answer.Value {
-		found[strings.ToLower(v.ID)] = statusOf(v.Availability, v.Activity)
-	}
-	for _, p := range batch {
-		s, ok := found[p.id]
-		if !ok { // their state runs out
+// poll asks Graph for the status of up to maxBatch people, and publishes it.
+func (m *mirror) poll(ctx context.Context, batch []*question) {
+	began, halvings := time.Now(), maxHalvings
+	m.ask(ctx, batch, &halvings)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	for _, q := range batch {
+		if q.refusal == nil || !q.conclude() {
 			continue
 		}
-		if p.status, p.polled = s, now; s.active() {
-			p.activeAt = now
+		if !q.refused && m.answeredAt.Before(began) { // Graph refuses everything, so no id is to blame
+			q.fail(q.refusal, now)
+			continue
 		}
-		p.retryAt = time.Time{}
-		m.env.Status.Report(p.user, "", nil)
+		q.refused, q.pollAt = true, now.Add(askAgain)
+		q.miss(fmt.Errorf("the request for this person is refused: %w", q.refusal), false, now)
 	}
-	return nil
+}
+
+// ask halves a batch that Graph refuses, so that a bad id affects only its owner. It concludes all questions but those
+// that get a refusal.
+func (m *mirror) ask(ctx context.Context, batch []*question, halvings *int) {
+	found, err := m.presencesOf(ctx, batch)
+	switch refused := answered(err, http.StatusBadRequest, http.StatusNotFound); {
+	case refused && len(batch) == 1:
+		batch[0].refusal = err
+		return
+	case refused && *halvings > 0:
+		*halvings--
+		m.ask(ctx, batch[:len(batch)/2], halvings)
+		m.ask(ctx, batch[len(batch)/2:], halvings)
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	if err == nil {
+		m.answeredAt = now
+	}
+	var confirmed []*person
+	for _, q := range batch {
+		switch answer, listed := found[q.asked]; {
+		case !q.conclude():
+		case err != nil:
+			q.fail(err, now)
+		case !listed: // their state runs out
+			q.miss(errOmitted, q.known, now)
+		default:
+			m.confirm(q.person, answer, now)
+			confirmed = append(confirmed, q.person)
+		}
+	}
+	m.publish(ctx, confirmed, now)
+}
+
+// pair is the part of Graph's resource presence that the connector decodes.
+type pair struct{ ID, Availability, Activity string }
+
+// presencesOf makes one request. It returns the pairs by their ids.
+func (m *mirror) presencesOf(ctx context.Context, batch []*question) (map[string]pair, error) {
+	ids := make([]string, len(batch))
+	for i, q := range batch {
+		ids[i] = q.asked
+	}
+	var answer struct{ Value []pair }
+	if err := m.presences.call(ctx, "/communications/getPresencesByUserId", map[string]any{"ids": ids}, &answer); err != nil {
+		return nil, err
+	}
+	if answer.Value == nil {
+		return nil, remote.ErrMalformed
+	}
+	found := make(map[string]pair, len(batch))
+	for _, v := range answer.Value {
+		found[strings.ToLower(v.ID)] = v
+	}
+	return found, nil
+}
+
+// conclude ends the person's poll, and reports whether its outcome still concerns them.
+func (q *question) conclude() bool {
+	q.polling = false
+	if !q.listed || q.id != q.asked {
+		return false
+	}
+	q.confirmed = false
+	return true
+}
+
+// fail records a request that has failed as a whole.
+func (q *question) fail(err error, now time.Time) {
+	q.reading.note(err, q.known, now)
+	if at := now.Add(retryAfter); at.Before(q.pollAt) {
+		q.pollAt = at
+	}
+}
+
+// confirm takes what Teams says of a person.
+func (m *mirror) confirm(p *person, answer pair, now time.Time) {
+	p.status, p.confirmed, p.refused = statusOf(answer.Availability, answer.Activity), true, false
+	if p.status.active() {
+		p.activeAt = now
+	}
+	if answer.Availability == "" || strings.EqualFold(answer.Availability, "PresenceUnknown") {
+		p.miss(errUnknown[m.FindBy], false, now)
+		return
+	}
+	p.reading, p.known = trouble{}, true
+	m.env.Status.Served(m.Interval)
 }

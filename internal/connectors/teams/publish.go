@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"rollcall/client"
@@ -15,76 +14,108 @@ import (
 )
 
 const (
-	publishers = 8 // concurrent requests to the nodes
+	publishers = 16 // concurrent requests to the nodes
 	lifetime   = presence.MinAppSession
 	renewEvery = 2 * time.Minute
-	// publishTime is how long a round may begin publishes. After that its states are too old, and the next round goes on.
-	publishTime = 10 * time.Second
 )
 
-// publish sends what has changed, and then renews what is due. It leaves out the people whom no poll has confirmed since
-// the round began.
-func (m *mirror) publish(ctx context.Context, people []*person, began time.Time) error {
+var errNoNode = errors.New("no Rollcall node was reached")
+
+// publish begins to send the changes of people whose status has just been confirmed, and then their renewals that are
+// due. The caller holds the lock.
+func (m *mirror) publish(ctx context.Context, people []*person, now time.Time) {
 	var changes, renewals []*person
-	now := time.Now()
 	for _, p := range people {
-		if !p.listed {
-			p.status, p.polled = status{}, now
+		if p.sending {
+			continue
 		}
 		if !now.Before(p.expires) {
-			p.published, p.unsure = status{}, false
+			p.published = status{}
 		}
 		switch {
-		case p.polled.Before(began):
-		case p.status != p.published || p.unsure:
-			changes = append(changes, p)
-		case p.status != status{} && !now.Before(p.renewAt):
-			renewals = append(renewals, p)
+		case p.status == status{} && !now.Before(p.expires): // there is no session to clear
+		case p.status != p.published || p.publishing.err != nil:
+			p.sending, changes = true, append(changes, p)
+		case p.renewAt.Sub(now) < m.Interval/2: // this poll is the nearest to that time
+			p.sending, renewals = true, append(renewals, p)
 		}
 	}
-	slices.SortFunc(renewals, func(a, b *person) int { return a.expires.Compare(b.expires) })
-	beginning, stop := context.WithTimeout(ctx, publishTime)
-	defer stop()
-	return each(beginning, m.env, publishers, append(changes, renewals...), func(p *person) error {
-		err := m.send(ctx, p)
-		refusal, refused := errors.AsType[*client.Error](err)
-		switch {
-		case err == nil:
-			return nil
-		case !refused:
-			return errors.New("no Rollcall node was reached")
+	if len(changes)+len(renewals) == 0 {
+		return
+	}
+	m.start(func() {
+		for _, p := range append(changes, renewals...) {
+			if m.publishers.Acquire(ctx, 1) != nil {
+				return
+			}
+			m.start(func() {
+				defer m.publishers.Release(1)
+				m.send(ctx, p)
+			})
 		}
-		_ = pause.For(beginning, min(refusal.RetryAfter, time.Second)) // each ends when the time is up
-		return fmt.Errorf("a state was refused by Rollcall (%s)", refusal.Code)
 	})
 }
 
 // send publishes or clears one person's session.
-func (m *mirror) send(ctx context.Context, p *person) error {
-	app := client.App{Key: m.env.Name, Availability: p.status.availability, Activity: p.status.activity, Duration: lifetime}
-	changed := p.status != p.published
-	if changed && !p.status.active() && !p.activeAt.IsZero() { // when it is renewed, the node keeps the time
-		app.Idle = time.Since(p.activeAt)
-	}
-	source := client.Source(app)
-	if p.status == (status{}) {
-		source = client.Cleared{Source: app}
+func (m *mirror) send(ctx context.Context, p *person) {
+	source, sent := m.sourceOf(p)
+	if source == nil {
+		return
 	}
 	_, err := m.env.API.Publish(ctx, client.For{User: p.user, Source: source})
+	var wait time.Duration
+	switch refusal, refused := errors.AsType[*client.Error](err); {
+	case err == nil || connectors.Erased(err):
+		err = nil
+	case refused:
+		err, wait = fmt.Errorf("a state was refused by Rollcall (%s)", refusal.Code), min(refusal.RetryAfter, time.Second)
+	default:
+		err = errNoNode
+	}
+	m.noteSent(p, sent, err)
+	_ = pause.For(ctx, wait) // Keeping the turn slows the connector down for a node that is overloaded.
+}
+
+// sourceOf returns what to send for a person whose turn has come, and the status in it. The source is nil if a poll has
+// failed meanwhile.
+func (m *mirror) sourceOf(p *person) (client.Source, status) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !p.confirmed {
+		p.sending = false
+		return nil, status{}
+	}
+	app := client.App{Key: m.env.Name, Availability: p.status.availability, Activity: p.status.activity, Duration: lifetime}
+	if p.status == (status{}) {
+		return client.Cleared{Source: app}, p.status
+	}
+	if p.status != p.published && !p.status.active() && !p.activeAt.IsZero() { // when it is renewed, the node keeps the time
+		app.Idle = time.Since(p.activeAt)
+	}
+	return app, p.status
+}
+
+// noteSent records the outcome of a publish.
+func (m *mirror) noteSent(p *person, sent status, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	now := time.Now()
-	if p.status != (status{}) {
+	p.sending = false
+	if sent != (status{}) {
 		p.expires = now.Add(lifetime)
 	}
-	if p.unsure = err != nil && !connectors.Erased(err); p.unsure {
+	if err != nil {
 		m.metrics.publishes.WithLabelValues("failed").Inc()
-		return err
+		p.publishing.note(err, !m.publishedAt.IsZero(), now)
+		return
 	}
 	m.metrics.publishes.WithLabelValues("ok").Inc()
-	if p.published, p.renewAt = p.status, now.Add(renewEvery); changed { // spreads the renewals after a start
+	p.renewAt = now.Add(renewEvery)
+	if sent != p.published { // spreads the renewals after a start
 		p.renewAt = p.renewAt.Add(-rand.N(renewEvery))
 	}
-	if p.status == (status{}) {
+	p.published, p.publishing, m.publishedAt = sent, trouble{}, now
+	if sent == (status{}) {
 		p.expires = time.Time{}
 	}
-	return nil
 }

@@ -20,6 +20,9 @@ var Type = connectors.Type{Name: "teams", Subject: connectors.Teams, New: func()
 	return &Connector{App: entra.Global(), Interval: 10 * time.Second, FindBy: byID}
 }}
 
+// connections is the number of idle connections to Graph that are kept, where there is no HTTP/2.
+const connections = 32
+
 // The values of the setting find-by.
 const (
 	byID      = "id"      // Rollcall's user ids are Entra's object ids
@@ -48,7 +51,7 @@ func (c *Connector) Check() error {
 
 // Run implements connectors.Connector.
 func (c *Connector) Run(ctx context.Context, env *connectors.Env) error {
-	graph := c.NewGraph(lookups)
+	graph := c.NewGraph(connections)
 	defer graph.Client.Close()
 	newMirror(c, env, graph).run(ctx)
 	return nil

@@ -51,11 +51,15 @@ func (c *Connector) pattern() (*url.URL, error) {
 
 // Run implements connectors.Connector.
 func (c *Connector) Run(ctx context.Context, env *connectors.Env) error {
+	return c.run(ctx, env, remote.NewClient(c.Concurrency))
+}
+
+func (c *Connector) run(ctx context.Context, env *connectors.Env, requests *remote.Client) error {
 	pattern, err := c.pattern()
 	if err != nil {
 		return err
 	}
-	s := &source{Connector: c, server: &url.URL{Scheme: pattern.Scheme, Host: pattern.Host}, client: remote.NewClient(c.Concurrency)}
+	s := &source{Connector: c, server: &url.URL{Scheme: pattern.Scheme, Host: pattern.Host}, client: requests}
 	s.signIn.memory = c.Interval + c.Interval/2 // every person is read once in that time
 	defer s.client.Close()
 	return calendars.Run(ctx, env, c.Settings, s, env.People(ctx, c.Group), func(p client.Person) calendars.Account {

@@ -1,6 +1,7 @@
 package caldav
 
 import (
+	"context"
 	"fmt"
 	"html"
 	"io"
@@ -11,10 +12,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"rollcall/client"
+	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/internal/connectors/remote"
 	"rollcall/internal/testkit"
 )
 
@@ -123,6 +127,46 @@ func TestARefusedPasswordIsNamedAndNotTriedAgainAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.AwaitProblem("eve", "404")
+}
+
+func TestSlowUnknownAndForbiddenPeopleHarmOnlyThemselves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var granted atomic.Bool
+		base := calendartest.Base()
+		serve := func(w http.ResponseWriter, r *http.Request) {
+			switch login := strings.Trim(r.URL.Path, "/"); {
+			case !calendartest.Delay(r, 200*time.Millisecond) || login == "slow" && !calendartest.Delay(r, time.Hour):
+			case login == "unknown":
+				w.WriteHeader(http.StatusNotFound)
+			case login == "forbidden" && !granted.Load():
+				w.WriteHeader(http.StatusForbidden)
+			case r.Method == "REPORT":
+				declined := calendartest.Event("2", base, 11, 12, "ATTENDEE;PARTSTAT=DECLINED:mailto:"+login+"@example.org")
+				_, _ = io.WriteString(w, multistatusOf(data(calendartest.Document(calendartest.Event("1", base, 9, 10), declined))))
+			default:
+				_, _ = io.WriteString(w, multistatusOf(response(r.URL.Path, `<d:resourcetype><c:calendar/></d:resourcetype>`)))
+			}
+		}
+		c := newConnector(t, "https://dav.test/{login}/")
+		c.Interval = time.Hour
+		r := calendartest.Start(t, base, func(ctx context.Context, env *connectors.Env) error {
+			return c.run(ctx, env, &remote.Client{HTTP: &http.Client{Transport: calendartest.Transport(serve)}})
+		})
+		r.People <- []client.Person{person("slow"), person("unknown"), person("forbidden"), person("ada")}
+		time.Sleep(time.Second)
+		if got := r.Calendar("ada"); got != "Meeting 9..10" {
+			t.Errorf("after a second, the calendar is %q", got)
+		}
+		time.Sleep(remote.Timeout)
+		r.AwaitProblem("slow", "did not answer")
+		r.AwaitProblem("unknown", "has no calendar")
+		r.AwaitProblem("forbidden", "403")
+		granted.Store(true)
+		time.Sleep(time.Minute)
+		if got, s := r.Calendar("forbidden"), r.Env.Status.Snapshot(); got != "Meeting 9..10" || s.Failure != "" {
+			t.Errorf("a minute after the grant, the calendar is %q and the status %+v", got, s)
+		}
+	})
 }
 
 func TestRefusalsForSomePeopleDoNotStopTheOthers(t *testing.T) {

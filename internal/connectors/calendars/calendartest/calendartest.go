@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/client"
+	"rollcall/internal/base/pause"
 	"rollcall/internal/connectors"
 	"rollcall/internal/testkit"
 )
@@ -36,6 +37,8 @@ type Rig struct {
 	Env    *connectors.Env
 	People chan []client.Person       // sends a list to the connector
 	Links  chan []client.CalendarLink // sends a list to the connector
+	// SlowUser is a user whose publishes the node does not answer. Set it before the first list.
+	SlowUser string
 
 	t        testing.TB
 	base     time.Time
@@ -97,6 +100,9 @@ func (t Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
+// Delay holds a request up, and reports whether its sender still waits for the answer.
+func Delay(r *http.Request, d time.Duration) bool { return d == 0 || pause.For(r.Context(), d) == nil }
+
 // Faults are the ways in which a server can fail for one calendar.
 var Faults = map[string]http.HandlerFunc{
 	"error":     func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
@@ -139,6 +145,9 @@ func (r *Rig) serve(w http.ResponseWriter, req *http.Request) {
 		if e.OpenEnd {
 			entries[len(entries)-1] += "+"
 		}
+	}
+	if source.User == r.SlowUser && !Delay(req, time.Hour) {
+		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"rollcall/internal/connectors/calendars"
@@ -15,8 +17,8 @@ import (
 	"rollcall/internal/connectors/remote"
 )
 
-// maxFailures is the number of single calendars that must fail in a row for Google to count as down.
-const maxFailures = 3
+// samples is the number of single calendars that must all fail for Google to count as down.
+const samples = 3
 
 // tooMany is Google's reason for refusing a batch that is too large.
 const tooMany = "tooManyCalendarsRequested"
@@ -29,29 +31,40 @@ type freeBusy struct {
 	Errors []reason
 }
 
-// fetchBusy reads the busy periods of a batch. One calendar may make the whole query fail, so each is then asked for by
-// itself. Their order is random, so that bad calendars do not shut out the same people in each round.
+// fetchBusy reads the busy periods of a batch. One calendar may make the whole query fail or hang, so each is then read by
+// itself, unless Google fails for everybody.
 func (s *source) fetchBusy(ctx context.Context, w calendars.Window, requests []calendars.Request) []calendars.Result {
 	results, err := s.query(ctx, w, requests)
-	if err == nil || len(requests) == 1 {
+	if _, throttled := remote.Throttled(err); err == nil || throttled || remote.Denied(err) || len(requests) == 1 {
 		return results
 	}
 	if half := len(requests) / 2; errors.Is(err, errTooMany) {
 		return append(s.fetchBusy(ctx, w, requests[:half]), s.fetchBusy(ctx, w, requests[half:])...)
 	}
-	failures := 0
-	for _, i := range rand.Perm(len(requests)) {
-		if _, throttled := remote.Throttled(err); throttled || failures == maxFailures {
-			results[i].Err = err
-			continue
-		}
-		var one []calendars.Result
-		one, err = s.query(ctx, w, requests[i:i+1])
-		if results[i], failures = one[0], failures+1; err == nil {
-			failures = 0
-		}
+	if s.answersForOne(ctx, w, requests) {
+		return slices.Repeat([]calendars.Result{{Err: calendars.ErrAlone}}, len(requests))
 	}
 	return results
+}
+
+// answersForOne asks for a few calendars separately, and reports whether Google answers for one. They are chosen at random,
+// so that bad calendars do not shut out the same people in each round.
+func (s *source) answersForOne(ctx context.Context, w calendars.Window, requests []calendars.Request) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var answered atomic.Bool
+	var queries sync.WaitGroup
+	for _, i := range rand.Perm(len(requests))[:min(samples, len(requests))] {
+		queries.Go(func() {
+			defer s.panics.One("asking Google for one calendar")
+			if _, err := s.query(ctx, w, requests[i:i+1]); err == nil {
+				answered.Store(true)
+				cancel()
+			}
+		})
+	}
+	queries.Wait()
+	return answered.Load()
 }
 
 // query makes one request. It returns a result for each calendar, and an error if the request has failed as a whole.

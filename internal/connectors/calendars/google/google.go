@@ -21,6 +21,7 @@ import (
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/remote"
+	"rollcall/panics"
 )
 
 // Type describes the connector.
@@ -60,7 +61,7 @@ func (c *Connector) Check() error {
 
 // Run implements connectors.Connector.
 func (c *Connector) Run(ctx context.Context, env *connectors.Env) error {
-	s := c.newSource()
+	s := c.newSource(env.Panics)
 	defer s.client.Close()
 	return calendars.Run(ctx, env, c.Settings, s, env.People(ctx, c.Group), calendars.AccountOf)
 }
@@ -78,14 +79,18 @@ type source struct {
 	api    string
 	client *remote.Client
 	token  *remote.Token // for free-busy information
+	panics *panics.Log
 
 	mu        sync.Mutex
 	personal  map[string]*remote.Token // for the events of one person, by address
 	forgetsAt time.Time                // when the personal map is next emptied, to drop the tokens of people who have left
 }
 
-func (c *Connector) newSource() *source {
-	s := &source{Connector: c, api: strings.Trim(c.APIURL, " /"), client: remote.NewClient(c.Concurrency), token: c.newToken(c.Subject, freeBusyScope, ownFreeBusyScope)}
+func (c *Connector) newSource(log *panics.Log) *source {
+	s := &source{
+		Connector: c, api: strings.Trim(c.APIURL, " /"), client: remote.NewClient(c.Concurrency),
+		token: c.newToken(c.Subject, freeBusyScope, ownFreeBusyScope), panics: log,
+	}
 	s.client.ErrorCode = errorCode
 	return s
 }
@@ -129,7 +134,7 @@ func (s *source) tokenOf(address string) *remote.Token {
 // newToken returns a token with the first of the scopes that has been delegated. It asks for one at a time, because Google
 // refuses a request that names any other.
 func (c *Connector) newToken(subject string, scopes ...string) *remote.Token {
-	return &remote.Token{Fetch: func(ctx context.Context) (*oauth2.Token, error) {
+	return &remote.Token{FixedScope: len(scopes) == 1, Fetch: func(ctx context.Context) (*oauth2.Token, error) {
 		text, err := c.KeyFile.Read()
 		if err != nil {
 			return nil, remote.SecretError(err)

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -28,7 +29,9 @@ import (
 	"rollcall/internal/connectors"
 	"rollcall/internal/connectors/calendars"
 	"rollcall/internal/connectors/calendars/calendartest"
+	"rollcall/internal/connectors/remote"
 	"rollcall/messages"
+	"rollcall/panics"
 )
 
 type object = map[string]any
@@ -53,10 +56,13 @@ type service struct {
 	events      map[string][]object // by address
 	failing     map[string]string   // reasons by address
 	maxBatch    int
+	delay       time.Duration    // of every answer
 	bad         http.HandlerFunc // answers every query about u0
 	queryFault  http.HandlerFunc
 	eventsFault http.HandlerFunc
 	queries     []time.Time
+	signIns     int // requests for tokens
+	failed      int // queries about u0 and u1 together that bad has answered
 }
 
 func newService(t *testing.T, url string, people int) (*service, *Connector, []client.Person) {
@@ -120,7 +126,13 @@ func refusal(status int, reason string) http.HandlerFunc {
 }
 
 func (g *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !calendartest.Delay(r, g.delay) {
+		return
+	}
 	if g.bad != nil && calendartest.Mentions(r, "u0@") {
+		if calendartest.Mentions(r, "u1@") {
+			g.change(func() { g.failed++ })
+		}
 		g.bad(w, r)
 		return
 	}
@@ -134,6 +146,7 @@ func (g *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (g *service) token(w http.ResponseWriter, r *http.Request) {
+	g.signIns++
 	var claims struct{ Iss, Sub, Scope, Aud string }
 	assertion, err := jwt.ParseSigned(r.FormValue("assertion"), []jose.SignatureAlgorithm{jose.RS256})
 	if err != nil || assertion.Claims(&accountKey.PublicKey, new(object)) != nil || r.FormValue("grant_type") != "urn:ietf:params:oauth:grant-type:jwt-bearer" {
@@ -217,7 +230,7 @@ func (g *service) list(r *http.Request, subject string) object {
 
 // start runs a connector whose requests go straight to the mock.
 func (g *service) start(c *Connector, list []client.Person) *calendartest.Rig {
-	s := c.newSource()
+	s := c.newSource(panics.New(slog.Default(), nil, nil))
 	s.client.HTTP.Transport = calendartest.Transport(g.ServeHTTP)
 	r := calendartest.Start(g.t, g.base, func(ctx context.Context, env *connectors.Env) error {
 		return calendars.Run(ctx, env, c.Settings, s, env.People(ctx, ""), calendars.AccountOf)
@@ -344,13 +357,13 @@ func TestOutageKeepsCalendars(t *testing.T) {
 		g, c, list := newService(t, "https://google.test", 20)
 		r := g.start(c, list)
 		r.AwaitCalendar("u19", "Meeting 19..20")
-		g.change(func() { g.queryFault = refusal(http.StatusForbidden, "accessNotConfigured") })
+		g.change(func() { g.queryFault = refusal(http.StatusInternalServerError, "backendError") })
 		time.Sleep(3 * time.Hour)
-		if failure := r.Env.Status.Snapshot().Failure; !strings.Contains(failure, "403 Forbidden (accessNotConfigured)") || r.Publishes() != 20 {
+		if failure := r.Env.Status.Snapshot().Failure; !strings.Contains(failure, "500 Internal Server Error (backendError)") || r.Publishes() != 20 {
 			t.Errorf("%d publishes, and the failure is %q", r.Publishes(), failure)
 		}
 		g.change(func() {
-			if len(g.queries) > 38*(1+maxFailures) {
+			if len(g.queries) > 38*(1+samples) {
 				t.Errorf("%d queries in three hours", len(g.queries))
 			}
 		})
@@ -366,6 +379,60 @@ func TestOneBadCalendarHarmsOnlyItsOwner(t *testing.T) {
 			time.Sleep(61 * time.Second)
 			if s := r.Env.Status.Snapshot(); r.Publishes() != 19 || len(s.Problems) != 1 || s.Problems[0].User != "u0" {
 				t.Errorf("%s: %d publishes, and the status %+v", name, r.Publishes(), s)
+			}
+		})
+	}
+}
+
+func TestOneSlowCalendarDelaysItsBatchOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, c, list := newService(t, "https://google.test", 50)
+		g.delay, g.bad = 200*time.Millisecond, calendartest.Faults["hang"]
+		r := g.start(c, list)
+		time.Sleep(remote.Timeout + 3*time.Second)
+		if r.Publishes() != 49 {
+			t.Errorf("%d publishes after the batch has timed out", r.Publishes())
+		}
+		time.Sleep(2 * calendars.DefaultInterval)
+		g.change(func() { g.queries, g.failed = nil, 0 })
+		time.Sleep(10 * calendars.DefaultInterval)
+		g.change(func() {
+			if g.failed > 0 || len(g.queries) > 50 {
+				t.Errorf("%d queries, and %d batches with the slow calendar", len(g.queries), g.failed)
+			}
+		})
+	})
+}
+
+func TestAPermissionWorksWithinAMinute(t *testing.T) {
+	const people = 120
+	for name, c := range map[string]struct {
+		events bool
+		before func(*service)
+	}{
+		"no delegation":         {false, func(g *service) { g.scopes = nil }},
+		"no scope for events":   {true, func(g *service) { g.scopes = []string{freeBusyScope} }},
+		"the API is not in use": {false, func(g *service) { g.queryFault = refusal(http.StatusForbidden, "accessNotConfigured") }},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			g, connector, list := newService(t, "https://google.test", people)
+			g.delay, connector.StatusEvents = 200*time.Millisecond, c.events
+			c.before(g)
+			r := g.start(connector, list)
+			time.Sleep(2 * calendars.DefaultInterval)
+			if r.Problem("u0") == "none" {
+				t.Errorf("%s is no problem", name)
+			}
+			g.change(func() {
+				// Each read of events needs a token of its own, and three reads of each person were due.
+				if most := 6*10 + 2; !c.events && g.signIns > most || g.signIns > 3*people+most*2 {
+					t.Errorf("%s: %d requests for tokens in ten minutes", name, g.signIns)
+				}
+				g.scopes, g.queryFault = []string{freeBusyScope, eventsScope}, nil
+			})
+			time.Sleep(time.Minute)
+			if s := r.Env.Status.Snapshot(); s.Failure != "" || len(s.Problems) > 0 {
+				t.Errorf("%s: a minute later the status is %+v", name, s)
 			}
 		})
 	}
@@ -397,7 +464,7 @@ func TestEitherScopeForFreeBusyIsEnough(t *testing.T) {
 		g, c, people := newService(t, "http://"+server.Listener.Addr().String(), 1)
 		g.scopes, server.Config.Handler = delegated, g
 		server.Start()
-		s, request := c.newSource(), calendars.Request{Account: calendars.AccountOf(people[0])}
+		s, request := c.newSource(panics.New(slog.Default(), nil, nil)), calendars.Request{Account: calendars.AccountOf(people[0])}
 		if err := s.Fetch(t.Context(), calendars.Window{From: g.base, To: g.at(14 * 24)}, []calendars.Request{request})[0].Err; err != nil {
 			t.Errorf("with %v: %v", delegated, err)
 		}

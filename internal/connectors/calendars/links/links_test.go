@@ -261,6 +261,40 @@ func TestStalledAnswerIsGivenUp(t *testing.T) {
 	})
 }
 
+func TestSlowAndUnknownLinksHarmOnlyTheirOwners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, base := Type.New().(*Connector), calendartest.Base()
+		s := c.newSource()
+		s.client.HTTP.Transport = calendartest.Transport(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case !calendartest.Delay(r, 200*time.Millisecond) || r.URL.Path == "/slow" && !calendartest.Delay(r, time.Hour):
+			case r.URL.Path == "/unknown":
+				http.NotFound(w, r)
+			default:
+				text(calendartest.Document(calendartest.Event("1", base, 9, 10)))(w, r)
+			}
+		})
+		r := calendartest.Start(t, base, func(ctx context.Context, env *connectors.Env) error {
+			return calendars.Run(ctx, env, c.Settings, s, env.Links(ctx), accountOf)
+		})
+		var list []client.CalendarLink
+		for _, user := range []string{"slow", "unknown", "ada"} {
+			list = append(list, client.CalendarLink{ID: "link-1", User: user, URL: "https://calendar.test/" + user})
+		}
+		r.Links <- list
+		time.Sleep(time.Second)
+		if got := r.Calendar("ada/link-1"); got != "Meeting 9..10" {
+			t.Errorf("after a second, the calendar is %q", got)
+		}
+		time.Sleep(time.Minute)
+		r.AwaitProblem("slow", "did not answer")
+		r.AwaitProblem("unknown", "does not work")
+		if failure := r.Env.Status.Snapshot().Failure; failure != "" {
+			t.Errorf("the failure is %q", failure)
+		}
+	})
+}
+
 func TestCheck(t *testing.T) {
 	c := Type.New().(*Connector)
 	c.AllowHosts = []string{"cloud.internal", "10.0.0.7", "[fd00::1]"}

@@ -82,15 +82,21 @@ func (l *lenders) add(loans ...*loan) {
 	l.waiting = nil
 }
 
-// take returns the loans of the next request.
-func (l *lenders) take() (batch []*loan) {
+// take returns the loans of the next request, or none if own does not wait. They include own, so that its caller never
+// waits for a request that is only about others.
+func (l *lenders) take(own *loan) (batch []*loan) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := min(len(l.waiting), maxAddresses)
-	if i := slices.IndexFunc(l.waiting[:n], func(one *loan) bool { return one.alone }); i >= 0 {
-		n = max(i, 1)
+	if !slices.Contains(l.waiting, own) {
+		return nil
 	}
-	batch, l.waiting = l.waiting[:n:n], l.waiting[n:]
+	batch = []*loan{own}
+	for _, one := range l.waiting {
+		if one != own && !one.alone && !own.alone && len(batch) < maxAddresses {
+			batch = append(batch, one)
+		}
+	}
+	l.waiting = slices.DeleteFunc(l.waiting, func(one *loan) bool { return slices.Contains(batch, one) })
 	return batch
 }
 
@@ -107,7 +113,7 @@ func (s *source) borrow(ctx context.Context, address string, w calendars.Window)
 		case <-own.queued:
 			idle = s.lenders.idle
 		case mailbox := <-idle:
-			if batch := s.lenders.take(); len(batch) > 0 {
+			if batch := s.lenders.take(own); len(batch) > 0 {
 				s.lend(ctx, mailbox, batch)
 			} else { // another caller has the loan
 				s.lenders.idle <- mailbox

@@ -35,10 +35,12 @@ type graph struct {
 	secret        string
 	tokens        map[string]time.Time // the expiry of each valid token
 	issued        int
+	roles         string              // the permissions that new tokens get
+	delay         time.Duration       // of every answer
 	mailboxes     map[string][]object // schedule items by address in lower case
 	failing       map[string]string   // response codes by address
 	principals    map[string]string   // the addresses of mailboxes by principal name, where they differ; "" for none
-	events        []object            // everybody's calendar view
+	events        []object            // everybody's calendar view; if nil, each has the events of their schedule
 	replies       object              // everybody's automatic replies
 	repliesStatus int
 	bad           http.HandlerFunc // answers every request about u0
@@ -52,6 +54,7 @@ type graph struct {
 func newGraph(t *testing.T, url string, people int) (*graph, *Connector, []client.Person) {
 	g := &graph{
 		t: t, base: calendartest.Base(), url: url, secret: calendartest.Secret, replies: object{"status": "disabled"}, repliesStatus: http.StatusOK,
+		roles:  "Calendars.ReadBasic.All,MailboxSettings.Read",
 		tokens: map[string]time.Time{}, mailboxes: map[string][]object{}, failing: map[string]string{}, running: map[string]int{},
 	}
 	var list []client.Person
@@ -79,7 +82,7 @@ func (g *graph) item(status string, from, to int) object {
 	at := func(hours int) object {
 		return object{"dateTime": g.base.Add(time.Duration(hours) * time.Hour).Format("2006-01-02T15:04:05.0000000"), "timeZone": "UTC"}
 	}
-	return object{"isPrivate": false, "status": status, "subject": calendartest.Secret, "location": calendartest.Secret, "start": at(from), "end": at(to)}
+	return object{"isPrivate": false, "status": status, "showAs": status, "subject": calendartest.Secret, "location": calendartest.Secret, "start": at(from), "end": at(to)}
 }
 
 func (g *graph) change(f func()) {
@@ -99,6 +102,9 @@ func refuse(w http.ResponseWriter, status int, code string) {
 }
 
 func (g *graph) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if !calendartest.Delay(r, g.delay) {
+		return
+	}
 	if g.bad != nil && calendartest.Mentions(r, "u0@") {
 		g.bad(w, r)
 		return
@@ -113,31 +119,50 @@ func (g *graph) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /example.com/oauth2/v2.0/token", g.token)
-	mux.HandleFunc("POST /v1.0/users/{mailbox}/calendar/getSchedule", g.getSchedule)
-	mux.HandleFunc("GET /v1.0/users/{mailbox}/calendarView", g.calendarView)
-	mux.HandleFunc("GET /v1.0/users/{mailbox}/mailboxSettings/automaticRepliesSetting", func(w http.ResponseWriter, _ *http.Request) {
+	mux.HandleFunc("POST /v1.0/users/{mailbox}/calendar/getSchedule", needs("Calendars.ReadBasic.All", g.getSchedule))
+	mux.HandleFunc("GET /v1.0/users/{mailbox}/calendarView", needs("Calendars.ReadBasic.All", g.calendarView))
+	mux.HandleFunc("GET /v1.0/users/{mailbox}/mailboxSettings/automaticRepliesSetting", needs("MailboxSettings.Read", func(w http.ResponseWriter, _ *http.Request) {
 		answer(w, g.repliesStatus, g.replies)
-	})
+	}))
 	mux.ServeHTTP(w, r)
 }
 
-// calendarView returns the selected fields of one event on each page.
+// needs serves only requests whose token was issued with a permission.
+func needs(permission string, serve http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !strings.Contains(r.Header.Get("Authorization"), permission) {
+			refuse(w, http.StatusForbidden, "ErrorAccessDenied")
+			return
+		}
+		serve(w, r)
+	}
+}
+
+// calendarView returns the selected fields of two events on each page.
 func (g *graph) calendarView(w http.ResponseWriter, r *http.Request) {
-	q, selected := r.URL.Query(), object{}
+	q, selected := r.URL.Query(), []object{}
 	if g.viewStatus != 0 {
 		refuse(w, g.viewStatus, "UnknownError")
 		return
 	}
-	if len(g.events) == 0 || !q.Has("startDateTime") || !q.Has("endDateTime") {
+	if !q.Has("startDateTime") || !q.Has("endDateTime") {
 		refuse(w, http.StatusBadRequest, "ErrorInvalidParameter")
 		return
 	}
-	skip, _ := strconv.Atoi(q.Get("$skip"))
-	for field := range strings.SplitSeq(q.Get("$select"), ",") {
-		selected[field] = g.events[skip][field]
+	events := g.events
+	if events == nil {
+		events = g.mailboxes[strings.ToLower(r.PathValue("mailbox"))]
 	}
-	page := object{"value": []object{selected}}
-	if q.Set("$skip", strconv.Itoa(skip+1)); skip+1 < len(g.events) {
+	skip, _ := strconv.Atoi(q.Get("$skip"))
+	for _, e := range events[skip:min(skip+2, len(events))] {
+		fields := object{}
+		for field := range strings.SplitSeq(q.Get("$select"), ",") {
+			fields[field] = e[field]
+		}
+		selected = append(selected, fields)
+	}
+	page := object{"value": selected}
+	if q.Set("$skip", strconv.Itoa(skip+2)); skip+2 < len(events) {
 		page["@odata.nextLink"] = g.url + r.URL.Path + "?" + q.Encode()
 	}
 	answer(w, http.StatusOK, page)
@@ -152,7 +177,7 @@ func (g *graph) token(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	g.issued++
-	token := fmt.Sprint(calendartest.Secret, g.issued)
+	token := fmt.Sprint(calendartest.Secret, g.issued, g.roles)
 	g.tokens["Bearer "+token] = time.Now().Add(3599 * time.Second)
 	answer(w, http.StatusOK, object{"token_type": "Bearer", "expires_in": 3599, "access_token": token})
 }
@@ -276,7 +301,7 @@ func TestRequestIsAddressedToAMailboxThatExists(t *testing.T) {
 		r.People <- append(list, client.Person{User: "guest", Mail: "guest@example.org"})
 		time.Sleep(2 * calendars.DefaultInterval)
 		r.AwaitCalendar("u0", "Meeting 0..1")
-		r.AwaitProblem("u0", "partial: titles and automatic replies are not read")
+		r.AwaitProblem("u0", "partial: titles, answers and automatic replies are not read")
 		r.AwaitCalendar("u1", "Meeting 1..2")
 		r.AwaitProblem("u1", "none")
 		r.AwaitProblem("guest", "has no mailbox")
@@ -323,7 +348,7 @@ func TestFailedCalendarViewKeepsTheRolesAndTheRest(t *testing.T) {
 		})
 		time.Sleep(2 * calendars.DefaultInterval)
 		r.AwaitCalendar("u0", "Meeting 1..2, OutOfOffice 24..48")
-		r.AwaitProblem("u0", "partial: the titles of new events are not read: 504")
+		r.AwaitProblem("u0", "partial: the titles and answers of new events are not read: 504")
 	})
 }
 
@@ -486,6 +511,78 @@ func TestAutomaticReplies(t *testing.T) {
 		}
 		if s := r.Env.Status.Snapshot(); s.Failure != "" || len(s.Problems) != 1 || s.Problems[0].People != 2 {
 			t.Errorf("without the permission, the status is %+v", s)
+		}
+	})
+}
+
+func TestADeclinedInvitationIsNoMeeting(t *testing.T) {
+	inGraph(t, 1, func(_ *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+		var schedule []object
+		invite := func(subject, status, response string, private bool, from int) {
+			e, item := g.item(status, from, from+1), g.item(status, from, from+1)
+			e["subject"], e["responseStatus"], item["subject"] = subject, object{"response": response}, subject
+			if private {
+				delete(item, "subject")
+			}
+			g.events, schedule = append(g.events, e), append(schedule, item)
+		}
+		invite("Review", "tentative", "declined", false, 0)
+		invite("Review", "busy", "declined", false, 2)
+		invite("Offsite", "oof", "declined", false, 4)
+		invite("Doctor", "busy", "declined", true, 6)
+		invite("Review", "tentative", "tentativelyAccepted", false, 8)
+		// Each of these pairs is at one time, and has one that counts.
+		invite("Review", "busy", "declined", false, 10)
+		invite("Review", "busy", "accepted", false, 10)
+		invite("Doctor", "busy", "accepted", true, 12)
+		invite("Review", "busy", "declined", false, 12)
+		invite("Doctor", "free", "declined", true, 14)
+		invite("Dentist", "busy", "accepted", true, 14)
+		slices.Reverse(schedule)
+		g.mailboxes["u0@example.com"] = schedule
+		r.People <- list
+		const accepted = "Meeting 8..9, Meeting 10..11, Meeting 12..13, Meeting 14..15"
+		r.AwaitCalendar("u0", accepted)
+
+		g.change(func() { g.viewStatus = http.StatusGatewayTimeout })
+		time.Sleep(2 * calendars.DefaultInterval)
+		r.AwaitProblem("u0", "partial: the titles and answers of new events are not read: 504")
+		r.AwaitCalendar("u0", accepted)
+	})
+}
+
+func TestAPermissionWorksWithinAMinute(t *testing.T) {
+	for _, people := range []int{1, 300} {
+		inGraph(t, people, func(t *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+			g.delay, g.roles = 200*time.Millisecond, ""
+			r.People <- list
+			for _, permission := range []string{"Calendars.ReadBasic.All", "MailboxSettings.Read"} {
+				time.Sleep(2*calendars.DefaultInterval + time.Second)
+				if problem := r.Problem("u0"); !strings.Contains(problem, "grant the application permission "+permission) {
+					t.Errorf("without %s the problem is %q", permission, problem)
+				}
+				g.change(func() { g.roles += permission })
+				time.Sleep(time.Minute)
+				if s := r.Env.Status.Snapshot(); r.Publishes() != people || s.Failure != "" || strings.Contains(fmt.Sprint(s), permission) {
+					t.Errorf("a minute after %s, %d of %d calendars are published, and the status is %+v", permission, r.Publishes(), people, s)
+				}
+			}
+			g.change(func() {
+				if g.issued > 3*22+1 {
+					t.Errorf("%d tokens in 22 minutes", g.issued)
+				}
+			})
+		})
+	}
+}
+
+func TestAServiceThatHangsIsFailingSoon(t *testing.T) {
+	inGraph(t, 2000, func(t *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+		g.delay = time.Hour
+		r.People <- list
+		time.Sleep(61 * time.Second)
+		if failure := r.Env.Status.Snapshot().Failure; !strings.Contains(failure, "did not answer within 30 s") {
+			t.Errorf("the failure is %q", failure)
 		}
 	})
 }

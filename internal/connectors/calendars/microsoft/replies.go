@@ -2,7 +2,6 @@ package microsoft
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -18,16 +17,14 @@ import (
 	"rollcall/presence"
 )
 
-var errRepliesForbidden = connectors.WithCode(messages.ProblemNeedsPermission,
-	errors.New("automatic replies are not read: grant the application permission MailboxSettings.Read, or set automatic-replies: false"))
-
 // addReplies adds the time of a mailbox's automatic replies to a reading. After a fault it adds what the last reading
 // had, and returns the fault.
 func (s *source) addReplies(ctx context.Context, mailbox string, w calendars.Window, reading *calendars.Reading, kept *memory) error {
 	replies, err := s.replies(ctx, mailbox, w)
 	if remote.HasStatus(err, http.StatusForbidden) {
 		kept.replies = nil
-		return errRepliesForbidden
+		const remedy = "grant the application permission MailboxSettings.Read, or set automatic-replies: false"
+		return connectors.WithCode(messages.ProblemNeedsPermission, fmt.Errorf("automatic replies are not read: %w: %s", err, remedy))
 	}
 	if err != nil {
 		replies, err = kept.replies, fmt.Errorf("automatic replies are not read: %w", err)

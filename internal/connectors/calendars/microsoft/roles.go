@@ -1,6 +1,7 @@
 package microsoft
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ var errLongView = errors.New("the list of events is too long, or continues at an
 // event is the part of Graph's resource event that a schedule lacks, and what identifies it there.
 type event struct {
 	Subject        string
+	ShowAs         string
 	Start, End     dateTime
 	IsOrganizer    bool
 	HideAttendees  bool
@@ -30,6 +32,7 @@ type event struct {
 	ResponseStatus struct{ Response string }
 
 	start, end time.Time
+	matched    bool // an item of the schedule was taken for this event
 }
 
 type participant struct {
@@ -64,31 +67,37 @@ type standing struct {
 
 var eventSeed = maphash.MakeSeed()
 
-// addRoles adds the owner's role and answer to the events of a schedule, if the rules need them. An event whose role
-// stays unknown loses its title, because it may be a colleague's invitation. mailbox may be empty. After a fault it adds
-// the roles of the last reading, and returns the fault.
+// addRoles adds the owner's role and answer to the events of a schedule, which lists a declined invitation like any other.
+// An event whose role stays unknown loses its title, because it may be a colleague's invitation. mailbox may be empty.
+// After a fault it adds the roles of the last reading, and returns the fault.
 func (s *source) addRoles(ctx context.Context, owner calendars.Account, mailbox string, w calendars.Window, events []classify.Event, kept *memory) (err error) {
-	var view map[string][]event
-	if mailbox != "" && slices.ContainsFunc(events, func(e classify.Event) bool { return s.NeedsRole(e.Title) }) {
-		if view, err = s.calendarView(ctx, mailbox, w); unusableMailbox(err) {
-			err = nil
-		} else if err != nil {
-			err = fmt.Errorf("the titles of new events are not read: %w", err)
+	needsRole := slices.ContainsFunc(events, func(e classify.Event) bool { return s.NeedsRole(e.Title) })
+	blocks := slices.ContainsFunc(events, func(e classify.Event) bool { return e.ShowAs != classify.AsFree })
+	var view []event
+	if mailbox != "" && (needsRole || blocks) {
+		if view, err = s.calendarView(ctx, mailbox, w, needsRole); err != nil {
+			err = fmt.Errorf("the titles and answers of new events are not read: %w", err)
 		}
 	}
-	roles := map[uint64]standing{}
+	// Items with a title choose first, because one without fits every event at its time.
+	slices.SortStableFunc(events, func(a, b classify.Event) int { return cmp.Compare(len(b.Title), len(a.Title)) })
+	roles, twins := map[uint64]standing{}, map[string]int{}
 	for i := range events {
 		e := &events[i]
-		key := maphash.String(eventSeed, fmt.Sprint(e.Start.Unix(), e.End.Unix(), " ", e.Title))
+		text := fmt.Sprint(e.Start.Unix(), e.End.Unix(), e.ShowAs, " ", e.Title)
+		twins[text]++
+		key := maphash.String(eventSeed, fmt.Sprint(twins[text], " ", text))
 		is, known := kept.roles[key]
-		if found := closest(view[e.Title], e); found != nil {
+		if found := closest(view, e); found != nil {
 			answer := found.ResponseStatus.Response
 			is = standing{found.role(owner), answer == "declined", answer == "notResponded" || answer == "none"}
+			found.matched = true
 		} else if !known || err == nil {
 			e.Title = ""
 			continue
 		}
-		if e.Role, e.Declined, e.Unanswered = is.role, is.declined, is.unanswered; s.NeedsRole(e.Title) {
+		e.Role, e.Declined, e.Unanswered = is.role, is.declined, is.unanswered
+		if is.declined || s.NeedsRole(e.Title) {
 			roles[key] = is
 		}
 	}
@@ -96,25 +105,42 @@ func (s *source) addRoles(ctx context.Context, owner calendars.Account, mailbox 
 	return err
 }
 
-// closest returns the event whose times are nearest to e's, or nil. A schedule has no ids, and its times may differ for
-// an all-day event or at the edge of the window.
-func closest(events []event, e *classify.Event) (found *event) {
-	distance := func(v *event) time.Duration { return v.start.Sub(e.Start).Abs() + v.end.Sub(e.End).Abs() }
-	for i := range events {
-		if v := &events[i]; v.start.Before(e.End) && v.end.After(e.Start) && (found == nil || distance(v) < distance(found)) {
-			found = v
+// closest returns the event that an item of a schedule stands for, or nil. A schedule has no ids, has no titles of private
+// events, and its times may differ for an all-day event or at the edge of the window.
+func closest(view []event, item *classify.Event) (found *event) {
+	var least time.Duration
+	for i := range view {
+		v := &view[i]
+		if !v.start.Before(item.End) || !v.end.After(item.Start) {
+			continue
+		}
+		distance := v.start.Sub(item.Start).Abs() + v.end.Sub(item.End).Abs()
+		if v.Subject != item.Title && (item.Title != "" || distance > 0) {
+			continue
+		}
+		// Of two invitations for the same time, one may be declined and the other accepted. These nanoseconds break the tie.
+		if v.matched {
+			distance += 2
+		}
+		if showAs(v.ShowAs) != item.ShowAs {
+			distance++
+		}
+		if found == nil || distance < least {
+			found, least = v, distance
 		}
 	}
 	return found
 }
 
-// calendarView returns the events of a mailbox by their subject.
-func (s *source) calendarView(ctx context.Context, mailbox string, w calendars.Window) (map[string][]event, error) {
+// calendarView returns the events of a mailbox. Their lists of participants can be long, so they are read only on demand.
+func (s *source) calendarView(ctx context.Context, mailbox string, w calendars.Window, participants bool) (view []event, err error) {
+	fields := "subject,start,end,showAs,isOrganizer,responseStatus"
+	if participants {
+		fields += ",organizer,attendees,hideAttendees"
+	}
 	next := mailbox + "/calendarView?" + url.Values{
-		"startDateTime": {w.From.Format(time.RFC3339)}, "endDateTime": {w.To.Format(time.RFC3339)},
-		"$select": {"subject,start,end,isOrganizer,organizer,attendees,hideAttendees,responseStatus"}, "$top": {"250"},
+		"startDateTime": {w.From.Format(time.RFC3339)}, "endDateTime": {w.To.Format(time.RFC3339)}, "$select": {fields}, "$top": {"250"},
 	}.Encode()
-	view := map[string][]event{}
 	for pages := 0; next != ""; pages++ {
 		if pages == maxPages || !strings.HasPrefix(next, s.graph.URL+"/") { // the token must go to no other server
 			return nil, errLongView
@@ -130,7 +156,7 @@ func (s *source) calendarView(ctx context.Context, mailbox string, w calendars.W
 			var startErr, endErr error
 			e.start, startErr = e.Start.time()
 			if e.end, endErr = e.End.time(); startErr == nil && endErr == nil {
-				view[e.Subject] = append(view[e.Subject], e)
+				view = append(view, e)
 			}
 		}
 		next = page.Next

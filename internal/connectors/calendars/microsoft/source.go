@@ -32,7 +32,7 @@ type memory struct {
 
 const errNoMailbox = calendars.NoCalendarError("Microsoft 365 has no mailbox with this person's address")
 
-var errOnlyFreeBusy = errors.New("titles and automatic replies are not read, because the mailbox cannot be opened by this person's user name or address")
+var errOnlyFreeBusy = errors.New("titles, answers and automatic replies are not read, because the mailbox cannot be opened by this person's user name or address")
 
 func (*source) BatchSize() int { return 1 }
 
@@ -43,6 +43,9 @@ func (s *source) Fetch(ctx context.Context, w calendars.Window, requests []calen
 
 func (s *source) read(ctx context.Context, w calendars.Window, r calendars.Request) (*calendars.Reading, error) {
 	items, mailbox, err := s.findSchedule(ctx, w, r.Account)
+	if remote.HasStatus(err, http.StatusForbidden) && unusableMailbox(err) {
+		return nil, fmt.Errorf("%w: grant the application permission Calendars.ReadBasic.All, also for this mailbox", err)
+	}
 	if err != nil {
 		return nil, err
 	}

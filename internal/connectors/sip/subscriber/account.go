@@ -17,9 +17,14 @@ type account struct {
 	pausedUntil time.Time
 }
 
+// window returns how many requests may be in flight. Until the password is first refused, a second request may overtake a
+// slow one. That risks one more wrong attempt, which stays below the limit.
 func (a *account) window() int {
-	if a.trusted {
+	switch {
+	case a.trusted:
 		return maxInFlight
+	case a.strikes == 0:
+		return 2
 	}
 	return 1
 }

@@ -25,6 +25,7 @@ const (
 	probeInterval  = 10 * time.Second      // one subscription is renewed this often, to notice a restart of the server
 	startInterval  = 10 * time.Millisecond // between two new subscriptions
 	maxInFlight    = 8
+	overtakeAfter  = time.Second     // how long a request that tests the password holds up the next
 	minGap         = time.Second     // between two renewals of one subscription
 	maxBackoff     = 5 * time.Minute // also the time until a refused extension is tried again
 )
@@ -45,6 +46,7 @@ type Subscriber struct {
 
 	nextStart time.Time
 	nextProbe time.Time
+	lastSent  time.Time // when a line was last served
 	busy      bool      // a 503 response has come since the last request that the server handled
 	busyUntil time.Time // the server has asked with a 503 response for no requests before this time
 	lostAt    time.Time // when a renewal last found its subscription gone
@@ -183,6 +185,9 @@ func (s *Subscriber) next(now time.Time) (l *line, at time.Time) {
 			l, at = s.starts[0], startAt
 		}
 	}
+	if !s.account.trusted && s.inFlight > 0 {
+		at = later(at, s.lastSent.Add(overtakeAfter))
+	}
 	return l, later(at, s.busyUntil)
 }
 
@@ -205,6 +210,7 @@ func (s *Subscriber) serve(now time.Time, l *line) {
 	}
 	l.dequeue()
 	s.inFlight++
+	s.lastSent = now
 	d.inFlight, d.attempts, d.strikes, d.notified = true, 0, s.account.strikes, false
 	d.sentAt, d.renewAt = now, now.Add(maxExpires)
 	d.order.renew()

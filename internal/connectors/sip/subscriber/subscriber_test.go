@@ -96,6 +96,28 @@ func TestOneBadExtensionDoesNotInterruptTheOthers(t *testing.T) {
 	}
 }
 
+func TestOneSlowExtensionDelaysNoOther(t *testing.T) {
+	for _, slow := range []string{"201", "215"} { // the first request tests the password
+		for _, delay := range []time.Duration{5 * time.Second, time.Hour} {
+			w := newWorld(t, 30)
+			w.delays = map[string]time.Duration{slow: delay}
+			w.run(2*time.Second).expectActive(29, fmt.Sprint(slow, " takes ", delay))
+		}
+	}
+}
+
+func TestASlowServerGetsFewWrongPasswords(t *testing.T) {
+	w := newWorld(t, 30)
+	w.delays = map[string]time.Duration{}
+	for extension := range w.s.lines {
+		w.delays[extension] = 3 * time.Second
+	}
+	w.intercept = func(Request) *Response { return new(challenge(false, false)) }
+	if n := w.run(firstPause).count(withPassword); n < maxStrikes || n > 4 {
+		t.Errorf("the password was tried %d times", n)
+	}
+}
+
 func TestPartialDocuments(t *testing.T) {
 	w := newWorld(t, 1).run(time.Second)
 	h := w.subscription("201")

@@ -3,6 +3,7 @@ package subscriber
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,12 +24,13 @@ type world struct {
 	calls     map[string]dialogs
 	held      map[string]*held // by Call-ID
 	down      bool
-	mute      bool                    // its notifications are lost
-	intercept func(Request) *Response // answers in its place, unless it returns nil
+	mute      bool                     // its notifications are lost
+	delays    map[string]time.Duration // by extension: how long each request for it takes
+	intercept func(Request) *Response  // answers in its place, unless it returns nil
 
 	// What the subscriber has done.
 	sent       []sent
-	waiting    []sent // requests that will time out
+	waiting    []pending // by their ends
 	shown      map[string]time.Time
 	hangUps    int
 	problems   map[string]string
@@ -46,6 +48,18 @@ type held struct {
 type sent struct {
 	Request
 	at time.Time
+}
+
+// pending is a request that is served late, or times out.
+type pending struct {
+	Request
+	ends   time.Time
+	served bool
+}
+
+func (w *world) hold(req Request, d time.Duration, served bool) {
+	w.waiting = append(w.waiting, pending{req, w.now.Add(d), served})
+	slices.SortStableFunc(w.waiting, func(a, b pending) int { return a.ends.Compare(b.ends) })
 }
 
 func newWorld(t *testing.T, extensions int) *world {
@@ -70,13 +84,15 @@ func (w *world) run(d time.Duration) *world {
 		if w.take(out); len(out.Requests) > 0 || out.Reconnect {
 			continue
 		}
-		if len(w.waiting) > 0 {
+		if len(w.waiting) > 0 && !w.waiting[0].ends.After(earlier(end, out.Next)) {
 			first := w.waiting[0]
-			if at := first.at.Add(ResponseTimeout); !at.After(earlier(end, out.Next)) {
-				w.now, w.waiting = at, w.waiting[1:]
+			w.now, w.waiting = first.ends, w.waiting[1:]
+			if first.served {
+				w.serve(first.Request)
+			} else {
 				w.s.Respond(w.now, first.Request, Response{})
-				continue
 			}
+			continue
 		}
 		if out.Next.After(end) {
 			w.now = end
@@ -103,7 +119,11 @@ func (w *world) take(out Output) {
 	}
 	for _, req := range out.Requests {
 		w.sent = append(w.sent, sent{req, w.now})
-		w.serve(req)
+		if d := w.delays[req.Extension]; d > 0 {
+			w.hold(req, min(d, ResponseTimeout), d < ResponseTimeout)
+		} else {
+			w.serve(req)
+		}
 	}
 }
 
@@ -115,14 +135,14 @@ func (w *world) serve(req Request) {
 			w.s.Respond(w.now, req, *res)
 			return
 		} else if res != nil {
-			w.waiting = append(w.waiting, sent{req, w.now})
+			w.hold(req, ResponseTimeout, false)
 			return
 		}
 	}
 	h := w.held[req.CallID]
 	switch {
 	case w.down:
-		w.waiting = append(w.waiting, sent{req, w.now})
+		w.hold(req, ResponseTimeout, false)
 		return
 	case len(req.Challenges) == 0:
 		w.s.Respond(w.now, req, challenge(false, false))
