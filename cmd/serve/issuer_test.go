@@ -3,14 +3,12 @@ package serve
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
-	"rollcall/cmd/settings"
 	"rollcall/gateway/auth"
 	"rollcall/internal/testkit"
 )
@@ -174,7 +172,6 @@ func TestWarningOfAPublicIssuer(t *testing.T) {
 	}
 }
 
-// The recipes are read as a configuration file, with a word in place of each <placeholder>. No issuer is asked.
 func TestRecipesOfProviders(t *testing.T) {
 	page, err := os.ReadFile("../../docs/providers.md")
 	recipes := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(page, -1)
@@ -182,17 +179,21 @@ func TestRecipesOfProviders(t *testing.T) {
 		t.Fatalf("%d recipes: %v", len(recipes), err)
 	}
 	for _, recipe := range recipes {
-		text := regexp.MustCompile("<[^>]+>").ReplaceAllString(string(recipe[1]), "example")
+		text := string(recipe[1])
 		if !strings.Contains(text, "issuer:") {
 			text += "issuer: https://id.example.com\naudience: rollcall\n"
 		}
-		file := filepath.Join(t.TempDir(), "rollcall.yaml")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
+		s, verify := followRecipe(t, text)
+		if len(s.Warnings()) > 0 {
+			t.Errorf("%s%q", text, s.Warnings())
 		}
-		s := load(settings.Input{Flags: map[string]any{settings.FileFlag: file}})
-		if err := s.Verify(t.Context()); err != nil || len(s.Warnings()) > 0 {
-			t.Errorf("%s%v %q", text, err, s.Warnings())
+		if len(s.Tenant) == 0 { // Entra's tokens name the tenant, and have the user in oid
+			continue
+		}
+		// An app has added the claim oid, which is the same for many people.
+		const claims = `"aud":%q,"client_id":"example","scope":"Presence.Read","sub":"ada","uid":"ada","upn":"ada","oid":"org_7"`
+		if id, err := verify(fmt.Sprintf(claims, s.Audiences[0])); err != nil || id.UserName != "ada" {
+			t.Errorf("%sthe user is %q: %v", text, id.UserName, err)
 		}
 	}
 }

@@ -142,30 +142,22 @@ func TestRecipesOfSignInServicesAdmitUsersAndNoVisitors(t *testing.T) {
 	page, err := os.ReadFile("../../docs/own-users.md")
 	testkit.Must(t, err)
 	recipes := regexp.MustCompile("(?s)```yaml\n(issuer: .*?)```").FindAllSubmatch(page, -1)
-	tokens := [][2]string{
-		{`"aud":"authenticated","role":"authenticated","session_id":"s","is_anonymous":false`, `"aud":"authenticated","role":"authenticated","is_anonymous":true`},
+	tokens := [][]string{ // a user's, and then those that must be kept out
+		{
+			`"aud":"authenticated","role":"authenticated","session_id":"s","is_anonymous":false`,
+			`"aud":"authenticated","role":"authenticated","is_anonymous":true`,
+			`"aud":"authenticated","role":"authenticated","session_id":"s","is_anonymous":false,"client_id":"partner","scope":"openid email"`,
+		},
 		{`"aud":"example","user_id":"u","auth_time":1,"firebase":{"sign_in_provider":"password"}`, `"aud":"example","user_id":"u","firebase":{"sign_in_provider":"anonymous"}`},
 		{`"azp":"example","sid":"s","o":{"id":"org_1"},"sts":"active"`, `"azp":"example","sid":"s","o":{"id":"org_1"},"sts":"pending"`},
 	}
 	if len(recipes) != len(tokens) {
 		t.Fatalf("the page has %d recipes", len(recipes))
 	}
-	public, private, err := ed25519.GenerateKey(nil)
-	testkit.Must(t, err)
 	for i, recipe := range recipes {
-		file := filepath.Join(t.TempDir(), "rollcall.yaml")
-		testkit.Must(t, os.WriteFile(file, regexp.MustCompile("<[^>]+>").ReplaceAll(recipe[1], []byte("example")), 0o600))
-		s := load(settings.Input{Flags: map[string]any{settings.FileFlag: file}})
-		testkit.Must(t, s.Verify(t.Context()))
-		trust, err := s.trust()
-		testkit.Must(t, err)
-		trust.Keys, trust.Issuers, trust.KeyFile = map[string][]crypto.PublicKey{s.Issuer[0]: {public}}, nil, ""
-		verifier, err := auth.New(t.Context(), trust)
-		testkit.Must(t, err)
+		s, verify := followRecipe(t, string(recipe[1]))
 		for visitor, claims := range tokens[i] {
-			now, encode := time.Now().Unix(), base64.RawURLEncoding.EncodeToString
-			text := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":%q,"sub":"u","oid":"org_7","iat":%d,"exp":%d,%s}`, s.Issuer[0], now, now+60, claims))
-			id, err := verifier.Verify(t.Context(), text+"."+encode(ed25519.Sign(private, []byte(text))))
+			id, err := verify(`"sub":"u","oid":"org_7",` + claims)
 			if admitted := err == nil && id.Scopes.Has(auth.PresenceReadAll|auth.PresenceReadWrite); admitted != (visitor == 0) {
 				t.Errorf("%s: %s is admitted: %t, %v", s.Issuer[0], claims, admitted, err)
 			}
@@ -173,5 +165,27 @@ func TestRecipesOfSignInServicesAdmitUsersAndNoVisitors(t *testing.T) {
 				t.Errorf("%s: the user is %q, want the token's sub", s.Issuer[0], id.UserName)
 			}
 		}
+	}
+}
+
+// followRecipe reads a recipe as a configuration file, with a word in place of each <placeholder>. The function signs a
+// token of its issuer with some claims, which are members of a JSON object, and verifies it. No issuer is asked.
+func followRecipe(t *testing.T, recipe string) (*Flags, func(claims string) (auth.Identity, error)) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "rollcall.yaml")
+	testkit.Must(t, os.WriteFile(file, []byte(regexp.MustCompile("<[^>]+>").ReplaceAllString(recipe, "example")), 0o600))
+	s := load(settings.Input{Flags: map[string]any{settings.FileFlag: file}})
+	testkit.Must(t, s.Verify(t.Context()))
+	trust, err := s.trust()
+	testkit.Must(t, err)
+	public, private, err := ed25519.GenerateKey(nil)
+	testkit.Must(t, err)
+	trust.Keys, trust.Issuers, trust.KeyFile = map[string][]crypto.PublicKey{s.Issuer[0]: {public}}, nil, ""
+	verifier, err := auth.New(t.Context(), trust)
+	testkit.Must(t, err)
+	return s, func(claims string) (auth.Identity, error) {
+		now, encode := time.Now().Unix(), base64.RawURLEncoding.EncodeToString
+		text := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":%q,"iat":%d,"exp":%d,%s}`, s.Issuer[0], now, now+60, claims))
+		return verifier.Verify(t.Context(), text+"."+encode(ed25519.Sign(private, []byte(text))))
 	}
 }

@@ -14,7 +14,7 @@ import (
 // the syntax of the corresponding flags. Unlike a Mapping, an Access never changes the id of a user.
 type Access struct {
 	UserPermissions []string // names of permissions that every user has
-	Grants          []string // "PERMISSION... if CLAIM=VALUE"
+	Grants          []string // "PERMISSION... if CLAIM=VALUE", perhaps followed by "unless CLAIM"
 	ServiceAccounts []string // "CLAIM=VALUE" or "none"; if set, only matching tokens belong to applications
 	ScopePrefix     string   // prefix to strip from the token's scopes
 	AudienceClaim   string   // the claim that holds the audience; default aud
@@ -34,6 +34,7 @@ type access struct {
 type permissionGrant struct {
 	condition
 	permissions Scope
+	unless      string // a claim that the token must not have; may be empty
 }
 
 // condition is met if the claim equals value or is a list that contains it. For the claim email, a value such as
@@ -54,7 +55,7 @@ func (c condition) String() string { return c.claim + "=" + c.value }
 // granted returns the permissions of all grants that match, for users and for applications.
 func (a *access) granted(in claims) (all Scope) {
 	for _, g := range a.grants {
-		if g.holds(in) {
+		if g.holds(in) && (g.unless == "" || !in.has(g.unless)) {
 			all |= g.permissions
 		}
 	}
@@ -102,7 +103,7 @@ func (a Access) parse(m Mapping) (parsed access, mistakes []error) {
 	return parsed, mistakes
 }
 
-var grantSyntax = regexp.MustCompile(`(?is)^(.*?)\s+if\s+(.*)$`)
+var grantSyntax = regexp.MustCompile(`(?is)^(.*?)\s+if\s+(.*?)(?:\s+unless\s+([\w.:/-]+)\s*)?$`)
 
 // parseGrant parses "PERMISSION... if CLAIM=VALUE". The condition is mandatory, so that a grant that was split at a
 // comma by mistake does not give its first permissions to everybody.
@@ -111,6 +112,7 @@ func parseGrant(text string) (g permissionGrant, err error) {
 	if parts == nil {
 		return g, errors.New(`write "PERMISSION... if CLAIM=VALUE", with blanks between permissions, as "Presence.Read.All if groups=staff"`)
 	}
+	g.unless = parts[3]
 	var conditionErr error
 	g.permissions, err = parsePermissions(parts[1])
 	g.condition, conditionErr = parseCondition(parts[2])
@@ -138,6 +140,8 @@ func parseCondition(text string) (condition, error) {
 		return c, errors.New("write the condition as CLAIM=VALUE, as groups=staff")
 	case strings.ContainsAny(c.claim[:1]+c.value[:1], `"'`):
 		return c, errors.New("write the claim and its value without quotation marks")
+	case strings.Contains(strings.ToLower(c.value), " unless "): // as a part of the value, it would never match
+		return c, errors.New(`only a grant takes "unless", at its end and with the bare name of one claim, as "unless client_id"`)
 	case secondCondition.MatchString(c.value):
 		return c, errors.New(`write one condition: there is no "and", and for "or" repeat the setting`)
 	}

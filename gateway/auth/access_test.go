@@ -172,6 +172,7 @@ func TestInvalidAccessSettingsAreRefused(t *testing.T) {
 		"PERMISSION... if CLAIM=VALUE":                      {Grants: []string{"Presence.Read"}},
 		"write the condition as CLAIM=VALUE":                {Grants: []string{"Presence.Read if groups="}},
 		"without quotation marks":                           {Grants: []string{`Presence.Read if groups="staff"`}},
+		"the bare name of one claim":                        {Grants: []string{"Presence.Read if groups=staff unless client_id=a"}},
 		`--service-account "robot"`:                         {ServiceAccounts: []string{"robot"}},
 		"no other issuer has":                               {Aliases: []string{"b"}},
 	} {

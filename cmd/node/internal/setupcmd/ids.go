@@ -162,7 +162,9 @@ func (s *setup) presentClaim(implied string) string {
 // setUserClaim completes the scheme, and has any change confirmed once there is a data directory. That is stricter than
 // the node, which accepts another issuer for the same tenant, and knows no scheme after a restore.
 func (s *setup) setUserClaim(ids userids.Scheme, claim, implied string) error {
-	if claim != cmp.Or(ids.UserClaim, implied) {
+	// A new node names its claim, or a claim oid that is added at the provider later would take its place. Entra's is oid.
+	isNew := s.oldIDs.Issuer == "" && !exists(s.old.Data)
+	if claim != cmp.Or(ids.UserClaim, implied) || isNew && !s.provider.ownTenant {
 		ids.UserClaim = claim
 	}
 	s.setScheme(ids)

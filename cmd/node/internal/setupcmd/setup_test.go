@@ -33,20 +33,20 @@ func TestRecipes(t *testing.T) {
 		"--provider=Google --members=@Example.com": {
 			mock{id: ada, needs: "access_type=offline"}, []string{"if hd=example.com", "user-claim: email", "no:" + everybody},
 		},
-		"--provider=gitlab --members=acme/staff": {mock{id: ada}, []string{"if groups_direct=acme/staff", "no:user-claim", "no:" + everybody}},
+		"--provider=gitlab --members=acme/staff": {mock{id: ada}, []string{"if groups_direct=acme/staff", "user-claim: sub", "no:" + everybody}},
 		"--provider=okta": {
 			mock{path: "/oauth2/aus1", access: claims{"aud": "api://rollcall", "sub": "ada", "uid": "u1"}}, []string{"user-claim: uid"},
 		},
 		"--provider=Okta --no-sign-in": { // the org authorization server
-			mock{access: claims{"aud": "https://example.okta.com", "sub": "ada", "uid": "u1"}}, []string{"audience: rollcall\n", "no:user-claim"},
+			mock{access: claims{"aud": "https://example.okta.com", "sub": "ada", "uid": "u1"}}, []string{"audience: rollcall\n", "user-claim: sub"},
 		},
 		"--provider=adfs": {
 			mock{needs: "resource=api", access: claims{"aud": "api://rollcall", "iss": "http://127.0.0.1/adfs/services/trust", "upn": "ada@example.com"}},
 			[]string{"user-claim: upn"},
 		},
 		"--provider=keycloak":  {mock{id: ada, access: claims{"aud": "account", "sub": "u1"}}, []string{"user-claim: email", "tenant: 127.0.0.1"}},
-		"--provider=authentik": {mock{path: "/o/a/", id: claims{"email": "ada@example.com", "email_verified": false}}, []string{"/o/a/\n", "no:user-claim"}},
-		"--provider=other":     {mock{needs: "prompt=consent", id: claims{"email": "ada@example.com"}}, []string{"no:user-claim"}},
+		"--provider=authentik": {mock{path: "/o/a/", id: claims{"email": "ada@example.com", "email_verified": false}}, []string{"/o/a/\n", "user-claim: sub"}},
+		"--provider=other":     {mock{needs: "prompt=consent", id: claims{"email": "ada@example.com"}}, []string{"user-claim: sub"}},
 	} {
 		t.Run(flags, func(t *testing.T) {
 			m := newMachine(t)
@@ -170,7 +170,7 @@ func TestSecondRunKeepsWhatWasMadeByHand(t *testing.T) {
 
 	out := m.setup("--address=http://localhost:"+portOf(m.listen), "--https=proxy", "--listen="+m.listen, "--client-id=next", "--client-secret-file="+m.path("secret.txt"))
 	want(t, out, success, "could not set your status", "X-Forwarded-For", "ssh -L "+m.admin+":"+m.admin+" localhost", "no:to  http://"+m.admin)
-	want(t, m.config(), own, "audience: next\n", "tenant: 127.0.0.1", "#tls-cert", "#admin-tls-cert", "no:user-permissions", "no:user-claim")
+	want(t, m.config(), own, "audience: next\n", "tenant: 127.0.0.1", "#tls-cert", "#admin-tls-cert", "no:user-permissions", "user-claim: sub")
 	want(t, m.read("admin.tokens"), tokens)
 }
 
