@@ -150,7 +150,7 @@ func (l *lookup) finish(err error, now time.Time) {
 	switch {
 	case len(l.ids) == 1:
 		l.setID(l.ids[0])
-		if l.refused { // no poll will plan the next lookup soon
+		if l.refused() { // no poll will plan the next lookup soon
 			l.lookUpAt = now.Add(maxLookUp)
 		}
 	case len(l.ids) > 1:

@@ -23,7 +23,7 @@ const (
 	// scanEvery is the longest time between two looks for work that is due.
 	scanEvery = time.Second
 	// refusedPerScan keeps the requests for refused ids from using up the quota.
-	refusedPerScan = 4
+	refusedPerScan = pollsPerSecond / 2
 )
 
 // mirror is one run of the connector. Each batch of people is looked up, polled and published by itself, and a person is
@@ -113,7 +113,7 @@ func (m *mirror) update(list []client.Person) {
 		m.identify(p, entry, now)
 	}
 	for _, p := range m.people {
-		if !p.refused || !p.listed {
+		if !p.refused() || !p.listed {
 			p.pollAt = time.Time{}
 		}
 	}
@@ -177,7 +177,7 @@ func (m *mirror) startPolls(ctx context.Context, now time.Time) {
 		switch {
 		case !p.listed || p.id == "" || p.polling || now.Before(p.pollAt):
 			continue
-		case !p.refused:
+		case !p.refused():
 			together = append(together, &question{person: p, asked: p.id})
 		case len(alone) < refusedPerScan:
 			alone = append(alone, &question{person: p, asked: p.id})

@@ -143,6 +143,7 @@ func TestThreeRequestsARoundAndOneBadID(t *testing.T) {
 		w.change(func() { w.bad, w.pairs[guid(8)] = guid(7), "Away/Away" })
 		wait(m.Interval)
 		w.want(8, "Away/Away")
+		wait(100 * time.Second) // the bad id is asked for after 10, 20, 40, 80 and 160 s
 		w.change(func() { w.polls = nil })
 		wait(m.Interval)
 		if r := m.env.Status.Snapshot(); w.requests() != 2 || len(r.Problems) != 2 || r.Failure != "" {

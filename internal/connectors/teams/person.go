@@ -24,7 +24,7 @@ type person struct {
 
 	polling   bool // a poll is under way
 	pollAt    time.Time
-	refused   bool      // Graph has refused the id, which therefore gets a request of its own
+	refusedAt time.Time // since when Graph has refused the id, which therefore gets a request of its own; or zero
 	status    status    // what Teams has said last
 	confirmed bool      // it has said so in the latest poll
 	activeAt  time.Time // when it last said that the person is active
@@ -74,10 +74,12 @@ func (p *person) problem(now time.Time) error {
 	return cmp.Or(p.reading.shown(now), p.publishing.shown(now))
 }
 
+func (p *person) refused() bool { return !p.refusedAt.IsZero() }
+
 // setID gives the person another object id, or none. What Teams has said of the previous one is no longer renewed.
 func (p *person) setID(id string) {
 	if id != p.id {
-		p.id, p.pollAt, p.refused, p.confirmed = id, time.Time{}, false, false
+		p.id, p.pollAt, p.refusedAt, p.confirmed = id, time.Time{}, time.Time{}, false
 	}
 }
 

@@ -1,6 +1,7 @@
 package teams
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ const (
 	pollBurst      = 100
 	// maxHalvings limits the search for refused ids in one batch. The first takes ten.
 	maxHalvings = 48
-	// askAgain is the time after which Graph is asked again for an id that it has refused.
+	// askAgain is the longest time until Graph is asked again for an id that it has refused.
 	askAgain = 10 * time.Minute
 )
 
@@ -49,11 +50,13 @@ func (m *mirror) poll(ctx context.Context, batch []*question) {
 		if q.refusal == nil || !q.conclude() {
 			continue
 		}
-		if !q.refused && m.answeredAt.Before(began) { // Graph refuses everything, so no id is to blame
+		if !q.refused() && m.answeredAt.Before(began) { // Graph refuses everything, so no id is to blame
 			q.fail(q.refusal, now)
 			continue
 		}
-		q.refused, q.pollAt = true, now.Add(askAgain)
+		// The wait doubles, because Graph may have refused everything for just a part of the search.
+		q.refusedAt = cmp.Or(q.refusedAt, now)
+		q.pollAt = now.Add(min(max(now.Sub(q.refusedAt), retryAfter), askAgain))
 		q.miss(fmt.Errorf("the request for this person is refused: %w", q.refusal), false, now)
 	}
 }
@@ -137,7 +140,7 @@ func (q *question) fail(err error, now time.Time) {
 
 // confirm takes what Teams says of a person.
 func (m *mirror) confirm(p *person, answer pair, now time.Time) {
-	p.status, p.confirmed, p.refused = statusOf(answer.Availability, answer.Activity), true, false
+	p.status, p.confirmed, p.refusedAt = statusOf(answer.Availability, answer.Activity), true, time.Time{}
 	if p.status.active() {
 		p.activeAt = now
 	}

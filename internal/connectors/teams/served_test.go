@@ -193,7 +193,7 @@ func TestAGraphThatRefusesEverythingIsAskedWithinItsQuota(t *testing.T) {
 			t.Errorf("the failure is %q", failure)
 		}
 		w.change(func() { w.status = 0 })
-		wait(10 * time.Second)
+		wait(30 * time.Second)
 		wantProblems(t, m, nil)
 	})
 }
