@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/cmd/node/internal/directorycmd"
@@ -44,7 +45,7 @@ func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
 	edge.has(edge.run("directory import "+both), "failed.*rollcall directory on")
 	edge.has(edge.run("directory import --dry-run "+both), `(?s)displayName +Anzeigename +Alice Adler.*"Objekt-ID" names the user.*2 added.*directory is off.*dry run`)
 	one.has(one.run("directory on"), "is on")
-	edge.has(edge.run("directory import --dry-run "+both), "2 added.*\nGroups.*\nThis was a dry run")
+	edge.has(edge.run("directory import --dry-run "+both), "2 added.*\nGroups.*\nNew teams: 2\n- Sales\n- Legal\nAdded:\n- Alice Adler .*\n- =Bob .*\nThis was a dry run")
 	edge.has(edge.run("directory import --dry-run "+saveCSV(t, "Name,Email\nAda,ada@example.com\n")), `! The column "Email" has names or addresses`)
 	edge.has(edge.run("directory import "+saveCSV(t, head+bob+alice+"vielleicht\n")), `failed.*nothing was imported:\n +row 3, column "Aktiv"`)
 	edge.has(edge.run("directory status"), "People: 0 active")
@@ -68,12 +69,12 @@ func TestOperatorImportsInspectsAndExportsThroughAnyNode(t *testing.T) {
 	edge.says("directory status", `in no file, SCIM or LDAP: 1\n.*\nAlice Adler .* ca\S+ +a11ce\S+ +csv +name`)
 
 	key := one.newPersonalKey("alice", `{"name":"Lamp"}`)
-	edge.has(edge.run("directory import "+saveCSV(t, head+alice+"nein\n")), "Deactivated and signed out: 1")
+	edge.has(edge.run("directory import "+saveCSV(t, head+alice+"nein\n")), "Deactivated and signed out: 1\n- Alice Adler")
 	one.until("^401", func() string { return one.readAlice(key) })
 	one.says("keys list --personal", "^0 keys")
 	edge.says("keys list --personal", "^0 keys")
-	one.has(one.run("directory import "+saveCSV(t, head+alice+"\n")), "Still deactivated: Alice Adler")
-	one.has(one.run("directory import --dry-run "+onlyAlice), "Reactivated, and can sign in again: Alice Adler")
+	one.has(one.run("directory import "+saveCSV(t, head+alice+"\n")), "Still deactivated: 1\n- Alice Adler")
+	one.has(one.run("directory import --dry-run "+onlyAlice), "Reactivated, and can sign in again: 1\n- Alice Adler")
 	one.has(one.run("directory remove alice@example.com"), "Removed Alice Adler.*\nThis person stays locked out")
 	one.has(one.readAlice(key), "^401")
 }
@@ -116,6 +117,38 @@ func TestStoppedImportStillDeactivates(t *testing.T) {
 	run(directorycmd.DirectoryImport{ConfirmRemovals: true}, staff("", 1), "Reactivated")
 	expect(1, "")
 	run(directorycmd.DirectoryImport{DryRun: true, Encoding: new("cp1251")}, "Name,Login,Email\n\xdf\xed,p0,new@example.com\n", "Ян", "personal keys end")
+}
+
+func TestNightlyExportImportsAllButItsContradictions(t *testing.T) {
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	run := func(dryRun bool, rows string) (string, error) {
+		var out strings.Builder
+		c := directorycmd.DirectoryImport{File: saveCSV(t, "Name,Email,Status,Termination Date\n"+rows), Groups: "auto", DryRun: dryRun}
+		c.Admin = n.Admin
+		err := c.Run(t.Context(), &out)
+		return out.String(), err
+	}
+	_, err := run(false, "Ada,ada@example.com,,\nBob,bob@example.com,,\nEve,eve@example.com,,\n")
+	testkit.Must(t, err)
+	const rows = "Ada,ada@example.com,Active,6/30/2024\nBob,bob@example.com,Active,4/5/2090\nEve,eve@example.com,Terminated,4/5/2024\n"
+	for _, dryRun := range []bool{true, false} {
+		said, err := run(dryRun, rows)
+		for _, want := range []string{
+			"Signed out later: 1\n- Bob (bob@example.com), at 2090-04-06 00:00 +00:00\n",
+			"Deactivated and signed out: 1\n- Eve (eve@example.com), leaving date 2024-04-06 00:00 +00:00\n",
+			"! Refused, and left as they are: 1\n- Ada (ada@example.com), row 2 has the leaving date 2024-06-30",
+		} {
+			if !strings.Contains(said, want) {
+				t.Errorf("want %q in\n%s", want, said)
+			}
+		}
+		if !strings.Contains(fmt.Sprint(err), "refused 1 row") {
+			t.Errorf("the command ends with %v", err)
+		}
+	}
+	if c := n.Front.Directory.Of(devissuer.HomeTenant).Counts(); c.People != 2 || c.Inactive != 1 {
+		t.Errorf("got %+v, want only Eve out", c)
+	}
 }
 
 func TestImportThatIsNotAnsweredHasAnUnknownOutcome(t *testing.T) {
@@ -187,28 +220,40 @@ func TestDocumentedLimits(t *testing.T) {
 	}
 }
 
-var importedPeople = flag.Int("import.people", 2000, "the number of people in the file of BenchmarkImport")
+var importedPeople = flag.Int("import.people", 2000, "the number of people in the larger file of BenchmarkImport")
 
-// BenchmarkImport measures the command from the file to the disk of a node whose directory is empty. One in 20 people
-// begins a new department.
+// BenchmarkImport measures the command from an HR export to the disk of a node whose directory is empty, and the same file on
+// the next night. A tenth of the people should cost as much for each person. One in 20 begins a new department, and one in
+// 10 has a last day.
 func BenchmarkImport(b *testing.B) {
-	var file bytes.Buffer
-	file.WriteString("userPrincipalName,displayName,surname,mail,givenName,objectId,jobTitle,department,accountEnabled,telephoneNumber,timeZone\n")
-	for i := range *importedPeople {
-		fmt.Fprintf(&file, "p%[1]d@corp.example,Given%[2]d Müller%[1]d,Müller%[1]d,p%[1]d@example.com,Given%[2]d,%08[1]x-0000-4000-8000-000000000000,"+
-			"Engineer,Team %[3]d,True,+49 30 %[1]d,Europe/Berlin\n", i+1, i%500, i/20)
-	}
-	name := saveCSV(b, file.String())
-	for b.Loop() {
-		b.StopTimer()
-		n := gatewaytest.Start(b, gatewaytest.Options{})
-		command := directorycmd.DirectoryImport{File: name, Groups: "auto", Inquiry: adminapi.Inquiry{Client: adminapi.Client{Admin: n.Admin}}}
-		b.StartTimer()
-		if err := command.Run(b.Context(), io.Discard); err != nil {
-			b.Fatal(err)
+	for _, people := range []int{*importedPeople / 10, *importedPeople} {
+		var file bytes.Buffer
+		file.WriteString("userPrincipalName,displayName,surname,mail,givenName,objectId,jobTitle,department,Status,telephoneNumber,timeZone," +
+			"Hire Date,Termination Date\n")
+		for i := range people {
+			lastDay := "0000-00-00"
+			if i%10 == 0 {
+				lastDay = "4/5/2090"
+			}
+			fmt.Fprintf(&file, "p%[1]d@corp.example,Given%[2]d Müller%[1]d,Müller%[1]d,p%[1]d@example.com,Given%[2]d,%08[1]x-0000-4000-8000-000000000000,"+
+				"Engineer,Team %[3]d,Active,+49 30 %[1]d,Europe/Berlin,1/20/2020,%[4]s\n", i+1, i%500, i/20, lastDay)
 		}
-		if got := n.Front.Directory.Of(devissuer.HomeTenant).Counts().People; got != *importedPeople {
-			b.Fatalf("the directory has %d people, want %d", got, *importedPeople)
-		}
+		name := saveCSV(b, file.String())
+		b.Run(fmt.Sprint(people), func(b *testing.B) {
+			for b.Loop() {
+				b.StopTimer()
+				n := gatewaytest.Start(b, gatewaytest.Options{})
+				command := directorycmd.DirectoryImport{File: name, Groups: "auto", Inquiry: adminapi.Inquiry{Client: adminapi.Client{Admin: n.Admin}}}
+				b.StartTimer()
+				for _, unit := range []string{"µs/person-first", "µs/person-again"} {
+					began := time.Now()
+					testkit.Must(b, command.Run(b.Context(), io.Discard))
+					b.ReportMetric(float64(time.Since(began).Microseconds())/float64(people), unit)
+				}
+				if got := n.Front.Directory.Of(devissuer.HomeTenant).Counts().People; got != people {
+					b.Fatalf("the directory has %d people, want %d", got, people)
+				}
+			}
+		})
 	}
 }

@@ -6,12 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"runtime"
 	"strings"
 	"time"
 
 	"rollcall/gateway/front"
 	"rollcall/internal/base/inbound"
+	"rollcall/internal/base/machine"
 	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
@@ -28,6 +31,10 @@ const (
 	transferTimeout = 5 * time.Minute
 	// maxMissingNames is the maximum length of ImportReport.MissingNames.
 	maxMissingNames = 20
+	// leastMemory is what an import may take on a node without free memory, as any other request may.
+	leastMemory = 10 << 20
+	// storeMemory is kept free for the buffers that the store fills during a large change.
+	storeMemory = 32 << 20
 )
 
 var (
@@ -63,6 +70,10 @@ type ImportReport struct {
 	GroupsRemoved int `json:"groupsRemoved"`
 	Joined        int `json:"joined"`
 	Left          int `json:"left"`
+
+	Refused  int              `json:"refused,omitempty"` // number of rows that contradict themselves, and change nothing
+	Effects  []csvfile.Effect `json:"effects,omitempty"`
+	Unlisted int              `json:"unlisted,omitempty"` // number of added and updated people whom Effects lacks
 
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -111,13 +122,15 @@ func (a *directoryRoutes) withFile(w http.ResponseWriter, q *query, serve func(h
 	defer a.importing.Unlock()
 	// The write is stamped before its file arrives, which may take longer than a dated write may be old.
 	ctx, stampErr := a.front.Directory.Begin(r.Context())
-	data, readErr := readFile(w, r) // read the body first: a client that is still sending would miss an error response
+	memory := importMemory(r.ContentLength)
+	data, readErr := readFile(w, r, memory) // read the body first: a client that is still sending would miss an error response
 	request, err := a.readImportRequest(q)
 	if err = cmp.Or(readErr, err, stampErr); err != nil {
 		front.WriteError(w, err)
 		return
 	}
 	q.request = r.WithContext(ctx)
+	request.options.Memory = memory
 	serve(w, q, &request, data)
 }
 
@@ -126,26 +139,49 @@ func (a *directoryRoutes) importFile(w http.ResponseWriter, q *query, request *i
 	report, err := a.runImport(q.request.Context(), request, data)
 	if !request.dryRun {
 		q.audit("directory imported", "tenant", request.tenant.String(), "outcome", outcomeOf(err),
-			"added", report.Added, "updated", report.Updated, "removed", report.Removed, "reactivated", report.Reactivated.Count)
+			"added", report.Added, "updated", report.Updated, "removed", report.Removed, "reactivated", report.Reactivated.Count,
+			"deactivated", report.Deactivated, "refused", report.Refused)
 	}
 	writeReport(w, a.front, report, err)
 }
 
-func readFile(w http.ResponseWriter, r *http.Request) ([]byte, error) {
+// importMemory returns the bytes that the import of a file may take. Its size is negative if it is not known.
+func importMemory(size int64) int64 {
+	const mostPerByte = 1000 // for a file that has only short ids
+	free := func() int64 { return max(machine.MemoryGuard()-machine.HeldMemory()-storeMemory, leastMemory) }
+	if size < 0 || size > free()/mostPerByte {
+		// The last collection may have counted an earlier import or preview as live.
+		runtime.GC()
+	}
+	return free()
+}
+
+func readFile(w http.ResponseWriter, r *http.Request, memory int64) ([]byte, error) {
 	if r.ContentLength > csvfile.MaxBytes {
 		return nil, errFileTooLarge
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(transferTimeout)) // if that fails, the server's shorter timeout applies
+	body := http.MaxBytesReader(w, r.Body, csvfile.MaxBytes)
+	room := memory / 3 // a buffer that grows has three times its content for a moment
 	var data bytes.Buffer
-	data.Grow(int(max(r.ContentLength, 0)) + bytes.MinRead)
-	_, err := data.ReadFrom(http.MaxBytesReader(w, r.Body, csvfile.MaxBytes))
-	var tooLarge *http.MaxBytesError
+	var rest int64
+	var err error
+	if r.ContentLength <= room {
+		data.Grow(int(max(r.ContentLength, 0)) + bytes.MinRead)
+		_, err = data.ReadFrom(io.LimitReader(body, room))
+	}
+	if err == nil {
+		rest, err = io.Copy(io.Discard, body)
+	}
 	switch {
-	case errors.As(err, &tooLarge):
+	case errors.As(err, new(*http.MaxBytesError)):
 		return nil, errFileTooLarge
 	case err != nil:
 		return nil, front.ErrTooSlow.With("nothing was imported: the file did not arrive whole")
+	case rest > 0:
+		return nil, front.ErrTooLarge.With(fmt.Sprintf("nothing was imported: this node's free memory has room for a file of %d MiB: "+
+			"export fewer columns, or give the node more memory", room>>20))
 	}
 	_ = control.SetReadDeadline(time.Time{}) // the deadline would cancel the request while the change spreads
 	return data.Bytes(), nil
@@ -162,7 +198,7 @@ func (a *directoryRoutes) runImport(ctx context.Context, r *importRequest, data 
 		return report, a.refuseFile(ctx, r, file, report, err)
 	}
 	var planned *csvfile.Import
-	summary, err := a.applyImport(ctx, r, report, func(s *directory.Snapshot) (c directory.Change, err error) {
+	summary, after, err := a.applyImport(ctx, r, report, func(s *directory.Snapshot) (c directory.Change, err error) {
 		if planned, err = file.Import(s, r.maxRemovals); err != nil {
 			return c, refusal{err}
 		}
@@ -173,8 +209,6 @@ func (a *directoryRoutes) runImport(ctx context.Context, r *importRequest, data 
 			}
 			planned.Warnings = append(planned.Warnings, "The import will stop, because "+why+".")
 		}
-		report.Reactivated = s.Reactivated(&planned.Change)
-		planned.Warnings = append(planned.Warnings, a.stillLockedOut(s, &planned.Change)...)
 		return planned.Change, nil
 	})
 	if errors.As(err, new(refusal)) {
@@ -184,7 +218,7 @@ func (a *directoryRoutes) runImport(ctx context.Context, r *importRequest, data 
 	} else if err != nil {
 		return report, dirstore.ClientError(err)
 	}
-	report.count(file, planned, summary)
+	report.count(file, planned, summary, a.effects(planned, after))
 	if a.demo && file.HasNames() {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("The column %q has names or addresses, but a development node's tokens name users by GUID. "+
 			"These people are listed, and nobody signs in as them. To choose a column of GUIDs: --user-column.", file.Layout.UserColumn))
@@ -198,7 +232,7 @@ func (a *directoryRoutes) refuseFile(ctx context.Context, r *importRequest, file
 	head, tail := "nothing was imported", ""
 	if *report = (ImportReport{}); file.Deactivates() { // the report is only for the audit log now
 		var d *intake.Deactivations
-		summary, err := a.applyImport(ctx, r, report, func(s *directory.Snapshot) (directory.Change, error) {
+		summary, _, err := a.applyImport(ctx, r, report, func(s *directory.Snapshot) (directory.Change, error) {
 			d = file.Deactivations(s)
 			return d.Change, nil
 		})
@@ -209,24 +243,25 @@ func (a *directoryRoutes) refuseFile(ctx context.Context, r *importRequest, file
 		case d.People.Count == 0:
 			tail = "\nNobody was deactivated."
 		case r.dryRun:
-			tail = fmt.Sprintf("\nWithout --dry-run, only these people would be deactivated: %s.", d.People)
+			tail = fmt.Sprintf("\nWithout --dry-run, only these people would be deactivated: %s.", strings.Join(d.Names, "; "))
 		default:
-			head, tail = "only deactivations were imported", fmt.Sprintf("\nDeactivated and signed out, and nobody else: %s.", d.People)
+			head, tail = "only deactivations were imported", fmt.Sprintf("\nDeactivated and signed out, and nobody else: %s.", strings.Join(d.Names, "; "))
 		}
 	}
 	return messages.ErrBadRequest.With(head + ":\n" + cause.Error() + tail)
 }
 
-// applyImport makes a change, or only plans it. A dry run works while the directory is off, so that an operator can try a
-// file first.
+// applyImport makes a change, or only plans it, and returns the directory after it. A dry run works while the directory is
+// off, so that an operator can try a file first.
 func (a *directoryRoutes) applyImport(
 	ctx context.Context, r *importRequest, report *ImportReport, derive func(*directory.Snapshot) (directory.Change, error),
-) (none directory.Summary, err error) {
+) (summary directory.Summary, after *directory.Snapshot, err error) {
 	if !r.dryRun {
-		return a.importInOrder(ctx, r.tenant, derive)
+		summary, err = a.importInOrder(ctx, r.tenant, derive)
+		return summary, a.front.Directory.Of(r.tenant), err
 	}
 	if err := a.front.Directory.Ready(); err != nil {
-		return none, err
+		return summary, nil, err
 	}
 	s := a.front.Directory.Of(r.tenant)
 	if !s.Enabled() {
@@ -235,13 +270,13 @@ func (a *directoryRoutes) applyImport(
 	}
 	change, err := derive(s)
 	if err != nil {
-		return none, err
+		return summary, nil, err
 	}
 	plan, err := s.Plan(change)
 	if err != nil {
-		return none, err
+		return summary, nil, err
 	}
-	return plan.Summary, nil
+	return plan.Summary, plan.Result, nil
 }
 
 // importInOrder refuses an import that was sent before the last one. The stamps of rows alone would let it through where
@@ -264,12 +299,22 @@ func (a *directoryRoutes) importInOrder(
 	return summary, err
 }
 
-func (r *ImportReport) count(file *csvfile.File, planned *csvfile.Import, s directory.Summary) {
+func (a *directoryRoutes) effects(planned *csvfile.Import, after *directory.Snapshot) *csvfile.Effects {
+	return planned.Effects(after, func(u presence.UserID) bool { return a.lockedOut(after, u) })
+}
+
+func (r *ImportReport) count(file *csvfile.File, planned *csvfile.Import, s directory.Summary, effects *csvfile.Effects) {
 	r.Layout, r.People, r.Skipped = file.Layout, file.People(), planned.Skipped
 	if r.Warnings, r.Renamed = append(r.Warnings, planned.Warnings...), s.Renamed; s.Renamed > 0 {
 		r.Warnings = append(r.Warnings, intake.RenameWarning(s.Renamed))
 	}
-	r.Managed, r.Deactivated, r.KeptOut, r.Missing = planned.Managed, planned.Deactivated, planned.KeptOut, len(planned.Missing)
+	r.Managed, r.Missing = planned.Managed, len(planned.Missing)
+	r.Effects, r.Unlisted = effects.List, effects.Unlisted
+	r.Reactivated, r.KeptOut = effects.Mentions(csvfile.LetIn), effects.Mentions(csvfile.KeptOut)
+	r.Deactivated, r.Refused = effects.Mentions(csvfile.LockedOut).Count, effects.Mentions(csvfile.Refused).Count
+	if r.Refused > 0 {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("Their rows are refused, so they stay as they are: %s.", effects.Mentions(csvfile.Refused)))
+	}
 	if file.IsExport() {
 		r.UserClaim = ""
 	}

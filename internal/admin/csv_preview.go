@@ -35,14 +35,15 @@ func (a *directoryRoutes) previewFile(w http.ResponseWriter, _ *query, r *import
 		return
 	}
 	report := &PreviewReport{UserClaim: r.options.UserClaim, Headers: csvfile.Headers(data, r.options)}
-	if err := report.plan(a.front.Directory.Of(r.tenant), r, data); err != nil {
+	if err := a.preview(report, r, data); err != nil {
 		report.Problems = strings.Split(err.Error(), "\n")
 	}
 	front.WriteJSON(w, http.StatusOK, report)
 }
 
-// plan fills in the report as far as the file allows.
-func (p *PreviewReport) plan(s *directory.Snapshot, r *importRequest, data []byte) error {
+// preview fills in the report as far as the file allows.
+func (a *directoryRoutes) preview(p *PreviewReport, r *importRequest, data []byte) error {
+	s := a.front.Directory.Of(r.tenant)
 	file, err := csvfile.Read(data, r.tenant, r.options)
 	if file != nil {
 		p.Layout = &file.Layout
@@ -58,8 +59,8 @@ func (p *PreviewReport) plan(s *directory.Snapshot, r *importRequest, data []byt
 	if err != nil {
 		return planned.Locate(err)
 	}
-	p.Import = &ImportReport{Tenant: r.tenant.String(), DryRun: true, MissingNames: []string{}, Reactivated: s.Reactivated(&planned.Change)}
-	p.Import.count(file, planned, plan.Summary)
+	p.Import = &ImportReport{Tenant: r.tenant.String(), DryRun: true, MissingNames: []string{}}
+	p.Import.count(file, planned, plan.Summary, a.effects(planned, plan.Result))
 	p.Groups, p.Losses = planned.Groups(), planned.Losses
 	for _, person := range planned.Change.People[:min(len(planned.Change.People), sampleSize)] {
 		p.Sample = append(p.Sample, personReport(&person, plan.Result.GroupsOf(person.User)))

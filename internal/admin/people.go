@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"rollcall/internal/clusterdata"
@@ -70,18 +69,4 @@ func (a *directoryRoutes) lockedOut(s *directory.Snapshot, u presence.UserID) bo
 		r := clusterdata.Of(a.front.Actors).Revocations.OfToken(id, "", a.front.Now())
 		return r != nil && r.IssuedBefore == 0
 	})
-}
-
-// stillLockedOut returns a warning if a change makes people active who are locked out.
-func (a *directoryRoutes) stillLockedOut(s *directory.Snapshot, c *directory.Change) (warnings []string) {
-	var people directory.Mentions
-	for i := range c.People {
-		if p := &c.People[i]; !p.Inactive && s.WasInactive(p) && a.lockedOut(s, cmp.Or(c.Renames[p.User], p.User)) {
-			people.Add(p)
-		}
-	}
-	if people.Count > 0 {
-		warnings = append(warnings, fmt.Sprintf("Listed again, but locked out until you let them in: %s.", people))
-	}
-	return warnings
 }

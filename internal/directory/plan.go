@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -39,6 +40,8 @@ type Change struct {
 	Restates bool
 
 	Now time.Time // decides whether a leaving date has come
+	// Memory is the number of bytes that planning and storing the change may take; 0 means no limit.
+	Memory int64
 }
 
 // AllFields in Change.Fields states whole entries.
@@ -107,13 +110,17 @@ type planner struct {
 	pending []Record // the records of the current step
 	cleaner cleaner
 	before  *Snapshot // the directory before the first step
+	memory  int64     // what the records so far take; see Change.Memory
 
 	explicit      bool // see Change
 	restates      bool // see Change
 	statesEntries bool // the change is explicit about some fields of its entries
 }
 
-func (p *planner) write(r Record) { p.pending = append(p.pending, r) }
+func (p *planner) write(r Record) {
+	p.pending = append(p.pending, r)
+	p.memory += r.memory()
+}
 
 func (p *planner) endStep() {
 	records := latest(p.pending)
@@ -149,7 +156,7 @@ func (s *Snapshot) plan(c Change) (*Plan, error) {
 		before: s, restates: c.Restates, explicit: c.Explicit, statesEntries: c.Explicit && len(c.Fields) > 0,
 	}
 	for _, step := range []func(*Change) error{p.deletePeople, p.deleteGroups, p.putPeople, p.putGroups, p.setMembers, p.setPhotos, p.setProfile} {
-		if err := step(&c); err != nil {
+		if err := cmp.Or(step(&c), p.checkMemory(&c)); err != nil {
 			return nil, err
 		}
 		p.endStep()

@@ -95,6 +95,9 @@ func (p *planner) putPeople(c *Change) error {
 		if changed {
 			written = append(written, i)
 		}
+		if err := p.checkMemory(c); err != nil {
+			return err
+		}
 	}
 	p.moveProfiles()
 	p.endStep()

@@ -117,12 +117,7 @@ test('an administrator imports people with a choice of columns and teams', async
     await select('Make teams from').selectOption('column');
     await page.getByLabel('Domain Admins').uncheck();
     await shows('2 teams added');
-    await expect(page.getByRole('row', { name: 'Zoë Müller' }).getByRole('cell')).toHaveText([
-      'zoe@example.com',
-      MARKUP,
-      '',
-      'Sellers',
-    ]);
+    await shows(`Zoë Müller (zoe@example.com): User name “zoe”, Job title “${MARKUP}”, Teams “Sellers”`);
     await expect(page.getByText('shown twice')).toBeHidden();
     await inspect('preview');
     expect(await node.command('directory', 'export')).not.toContain('Zoë');
@@ -177,6 +172,34 @@ test('an administrator imports people with a choice of columns and teams', async
     await button('Import 300 people').click();
     await shows(/The import is done.*300 people updated/);
   });
+});
+
+test('the preview and the result of an HR export name who is locked out and let in, and when', async () => {
+  await start(true);
+  const header = 'Name,Email,Time zone,Status,Hire Date,Termination Date\n';
+  const earlier = `${header}Kim Park,kim@example.com,,Terminated,,\nLee Roy,lee@example.com,,Terminated,,\n`;
+  await node.command('directory', 'import', await node.write('earlier.csv', earlier));
+  await node.command('revoke', 'lee@example.com');
+  await link('Import people').click();
+  await upload(`${header}Ada Lovelace,ada@example.com,,Active,1/2/20,6/30/24
+Zoë Müller,zoe@example.com,Asia/Tokyo,Active,1/2/20,4/5/60
+Grace Hopper,grace.old@example.com,,Terminated,1/2/20,0000-00-00
+Kim Park,kim@example.com,,Active,9/1/25,6/30/24
+Lee Roy,lee@example.com,,Active,9/1/25,6/30/24\n`);
+  const expectEffects = async () => {
+    await shows(/1 person left unchanged, because the row is refused\s*Ada Lovelace.*row 2 has the leaving date/);
+    await shows(/1 person deactivated and signed out at once\s*Grace Hopper/);
+    await shows(/1 person allowed to sign in again at once\s*Kim Park/);
+    await shows(/1 person still deactivated\s*Lee Roy.*locked out until you let them in/);
+    await shows(/1 person signed out later\s*Zoë Müller.*2060, 00:00 UTC\+09:00/);
+  };
+  await expectEffects();
+  await inspect('hr');
+  await button('Import 4 people').click();
+  await shows('The import is done');
+  await expectEffects();
+  const statuses = ['ada', 'grace.old', 'kim', 'lee'].map((name) => statusOf(`${name}@example.com`));
+  expect(await Promise.all(statuses)).toEqual([200, 401, 200, 401]);
 });
 
 async function openPerson(text: string): Promise<void> {

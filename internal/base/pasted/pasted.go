@@ -6,6 +6,7 @@ package pasted
 
 import (
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -30,6 +31,9 @@ var oneLine = strings.NewReplacer("\t", " ", "\n", " ", "\r", " ", "\u2028", " "
 // into spaces, and removes byte order marks, zero-width spaces, soft hyphens and Hangul fillers. Joiners and direction marks
 // stay inside the text, because emoji and some scripts need them.
 func Line(s string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsGraphic(r) || r >= '\u3164' }) { // the replacer would allocate
+		return strings.TrimSpace(s)
+	}
 	for s = oneLine.Replace(Text(s)); ; {
 		trimmed := strings.Trim(strings.TrimSpace(s), "\u200e\u200f\u061c")
 		if trimmed == s {

@@ -203,11 +203,14 @@ func (o *Client) Send(ctx context.Context, method, path string, body io.Reader, 
 		return err
 	}
 	defer func() { _ = response.Close() }()
-	if err := json.NewDecoder(io.LimitReader(response, MaxResponse)).Decode(answer); err != nil {
+	if err := json.NewDecoder(io.LimitReader(response, maxReport)).Decode(answer); err != nil {
 		return fmt.Errorf("answer of %s: %w", o.Admin, err)
 	}
 	return nil
 }
+
+// maxReport is the size of the largest response to Send. That to an import may name every person of a tenant.
+const maxReport = 256 << 20
 
 // streamSilence is the idle timeout of a streamed response.
 const streamSilence = time.Minute

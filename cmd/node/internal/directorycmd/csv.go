@@ -17,7 +17,6 @@ import (
 	"rollcall/cmd/internal/display"
 	"rollcall/cmd/node/internal/adminapi"
 	"rollcall/internal/admin"
-	"rollcall/internal/directory"
 	"rollcall/internal/directory/source/csvfile"
 )
 
@@ -27,7 +26,7 @@ type DirectoryImport struct {
 	adminapi.Inquiry `embed:""`
 	DryRun           bool     `help:"Show the columns and what would change, and change nothing."`
 	UserColumn       *string  `placeholder:"HEADER" help:"The column that has the value by which tokens name the user. Default: recognised."`
-	Column           []string `sep:"none" placeholder:"FIELD=HEADER" help:"Take a field from this column; FIELD= leaves it out. Fields: id, displayName, givenName, familyName, mail, addresses, userName, title, department, phone, mobile, office, timeZone, active, inactive, employment, expires, groups."`
+	Column           []string `sep:"none" placeholder:"FIELD=HEADER" help:"Take a field from this column; FIELD= leaves it out. Fields: id, displayName, givenName, familyName, mail, addresses, userName, title, department, phone, mobile, office, timeZone, active, inactive, employment, expires, hired, rehired, groups."`
 	Groups           string   `default:"auto" enum:"auto,column,departments,both,none" help:"What makes groups: column, departments, both or none. auto takes a column Groups or Teams, but not memberOf, and else departments."`
 	SkipUnnamed      bool     `help:"Leave out the rows whose user column is empty, such as service accounts, instead of refusing the file."`
 	Skip             []string `sep:"none" placeholder:"HEADER=VALUE" help:"Leave out the rows with this value, such as userType=Guest. An asterisk stands for any text."`
@@ -62,10 +61,14 @@ func (c *DirectoryImport) Run(ctx context.Context, out io.Writer) error {
 	} else if err != nil {
 		return err
 	}
-	return adminapi.PrintReport(out, &c.Inquiry, &report, func(w io.Writer, r *admin.ImportReport) {
+	err = adminapi.PrintReport(out, &c.Inquiry, &report, func(w io.Writer, r *admin.ImportReport) {
 		drawLayout(w, r)
 		drawImport(w, r)
 	})
+	if err == nil && report.Refused > 0 { // nobody reads the report of a nightly import that succeeds
+		return refusedRows(&report)
+	}
+	return err
 }
 
 // read returns the whole file, so that the node does not wait for a slow program that writes it.
@@ -97,6 +100,9 @@ func drawLayout(w io.Writer, r *admin.ImportReport) {
 	for _, c := range l.Columns {
 		display.Row(w, c.Field, c.Header, c.Example)
 	}
+	if l.LastDay {
+		display.Line(w, "The date in the field expires is the last working day: people are signed out when it ends.")
+	}
 	if len(l.Ignored) > 0 {
 		display.Line(w, "Not used: %s. To use one: --column FIELD=HEADER.", strings.Join(l.Ignored, ", "))
 	}
@@ -115,7 +121,6 @@ func drawImport(w io.Writer, r *admin.ImportReport) {
 		text  string
 		count int
 	}{
-		{"Deactivated and signed out", r.Deactivated},
 		{"Left as they are, because SCIM or LDAP provides them", r.Managed},
 		{"Rows left out, because they name no person or match --skip", r.Skipped},
 	} {
@@ -123,28 +128,17 @@ func drawImport(w io.Writer, r *admin.ImportReport) {
 			display.Line(w, "%s: %d.", note.text, note.count)
 		}
 	}
-	drawReactivated(w, r.Reactivated)
-	if r.KeptOut.Count > 0 {
-		display.Line(w, "Still deactivated: %s. To let them sign in, write yes in a column Active.", r.KeptOut.String())
-	}
+	drawEffects(w, r)
 	names := strings.Join(r.MissingNames, "; ")
 	if r.Missing > len(r.MissingNames) {
 		names += "; and more"
 	}
-	if r.Removed > 0 {
-		display.Line(w, "Removed and signed out, because they are not in the file: %s.", names)
-	} else if r.Missing > 0 {
+	if r.Removed == 0 && r.Missing > 0 {
 		display.Line(w, "Kept, although they are not in the file: %s. To remove them and sign them out: --remove-missing %d.", names, r.Missing)
 	}
 	display.Warnings(w, r.Warnings)
 	if r.DryRun {
 		display.Line(w, "This was a dry run: nothing has changed.")
-	}
-}
-
-func drawReactivated(w io.Writer, people directory.Mentions) {
-	if people.Count > 0 {
-		display.Line(w, "! Reactivated, and can sign in again: %s.", people.String())
 	}
 }
 

@@ -44,7 +44,9 @@ func (c *DirectorySync) draw(w io.Writer, r *ldapsync.Report) {
 	if r.Deactivated.Count > 0 {
 		display.Line(w, "Deactivated and signed out: %s.", r.Deactivated.String())
 	}
-	drawReactivated(w, r.Reactivated)
+	if r.Reactivated.Count > 0 {
+		display.Line(w, "! Reactivated, and can sign in again: %s.", r.Reactivated.String())
+	}
 	if r.KeptOut.Count > 0 {
 		display.Line(w, "Still deactivated, although LDAP lists them: %s. To let them sign in: rollcall directory let-in.", r.KeptOut.String())
 	}

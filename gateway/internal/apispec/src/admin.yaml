@@ -474,7 +474,7 @@ paths:
   /admin/v1/directory/import:
     post:
       operationId: importDirectory
-      summary: Add and update people and groups from a CSV file. Of a file that is refused, only the deactivations are applied.
+      summary: Add and update people and groups from a CSV file. Of a file that is refused, only the deactivations are applied. A row that contradicts itself is refused alone, so check the answer's field refused.
       <<: *admin
       parameters: &importParameters
         - *tenant

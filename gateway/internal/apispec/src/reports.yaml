@@ -525,12 +525,32 @@ components:
         missing: {type: integer, description: People from earlier files who are not in this one.}
         renamed: *renamed
         reactivated: *reactivated
-        keptOut: {<<: *mentions, description: Deactivated people of whom the file does not say whether they are active. Missing if there are none.}
+        keptOut: {<<: *mentions, description: People who stay out although their row does not say so. Missing if there are none.}
+        refused: {type: integer, description: "Rows that contradict themselves or another row. They change nothing, and the other rows are imported. Missing if there are none."}
+        effects:
+          type: array
+          description: Everybody who is locked out, let in, renamed or refused, the teams that change, and the first 100 added and 100 updated people. A person may have several.
+          items:
+            type: object
+            required: [kind, name]
+            properties:
+              kind:
+                type: string
+                description: All take effect at once, except that leaves signs the person out at the given time. stays withdraws a leaving date.
+                enum: [refused, lockedOut, removed, leaves, stays, letIn, keptOut, renamed, addedInactive, added, updated, teamAdded, teamRenamed, teamRemoved]
+              name: *string
+              address: {type: string, description: "The mail address or the user name, unless that is the name."}
+              at: {type: string, format: date-time, description: "The leaving date, with the offset of the person's time zone."}
+              was: {type: string, description: "The former address, user name or id of a person, or the former name of a team."}
+              reason: {type: string, description: "Why the row is refused, or the person stays out."}
+              fields: {type: array, items: {type: object, required: [field], properties: {field: *string, from: *string, to: *string}}}
+        unlisted: {type: integer, description: Further people who are added or updated. Missing if there are none.}
         layout: &layout
           type: object
           required: [encoding, separator, userColumn, columns, ignored, groupsFrom]
           properties:
             <<: {encoding: *string, separator: *string, userColumn: *string, ignored: *strings, groupsFrom: *strings}
+            lastDay: {type: boolean, description: "The column of the field expires has the last working day, and not the first day out."}
             sample: {type: string, description: A value by which to check an encoding that is only assumed.}
             columns:
               type: array

@@ -91,6 +91,9 @@ var (
 
 // guard adds the apostrophes that make a spreadsheet keep a value as text. unguard removes them.
 func guard(value string) string {
+	if isReserved(value) {
+		return "'" + value
+	}
 	text := value
 	if strings.ContainsAny(value, "=+@-") {
 		text = formula.ReplaceAllString(value, "$1'$2")
@@ -101,9 +104,19 @@ func guard(value string) string {
 	return text
 }
 
+// isReserved reports whether a cell with this text, apart from apostrophes at its start, would stand for something else.
+func isReserved(value string) bool {
+	value = strings.TrimLeft(value, "'")
+	_, isHex := fromHex(value)
+	return isHex || slices.Contains(placeholders, value) || checkNoError(value) != nil
+}
+
 func unguard(cell string) string {
 	if !strings.Contains(cell, "'") {
 		return cell
+	}
+	if cell[0] == '\'' && isReserved(cell) {
+		return cell[1:]
 	}
 	if cell = guardedFormula.ReplaceAllString(cell, "$1$2"); cell[0] == '\'' && number.MatchString(cell) {
 		return cell[1:]
@@ -170,47 +183,6 @@ func firstOf(value string) string {
 	return value
 }
 
-var (
-	yesWords    = strings.Fields("true yes y 1 x wahr ja j")
-	noWords     = strings.Fields("false no n 0 falsch nein")
-	activeWords = strings.Fields("active enabled aktiv aktiviert employed provisioned recovery password_expired pending_user_action password_reset " +
-		"member admin owner primary_owner") // the last are Slack's
-	inactiveWords = strings.Fields("inactive disabled suspended archived blocked deactivated deprovisioned deleted expired " +
-		"terminated resigned retired dismissed separated offboarded deceased left leaver former former_employee ex_employee " +
-		"inaktiv deaktiviert gesperrt archiviert ausgeschieden ausgetreten entlassen verstorben ehemalig")
-	// absentWords say nothing about the account: some employers block it during a leave, and Okta's staged or
-	// locked-out users cannot sign in there yet.
-	absentWords = strings.Fields("leave on_leave leave_of_absence parental_leave maternity_leave sabbatical beurlaubt elternzeit mutterschutz ruhend " +
-		"staged locked_out")
-
-	oneWord = strings.NewReplacer(" ", "_", "-", "_")
-)
-
-func statusWord(value string) string { return oneWord.Replace(directory.Fold(value)) }
-
-// readStatus reads a value of the field active or inactive. stated is false for a value that says neither.
-func readStatus(field, headerKey, value string) (inactive, stated bool, err error) {
-	const accountDisabled = 2 // a bit of userAccountControl
-	if headerKey == headerControl {
-		if flags, err := strconv.ParseUint(value, 10, 32); err == nil {
-			return flags&accountDisabled != 0, true, nil
-		}
-	}
-	switch word := statusWord(value); {
-	case slices.Contains(yesWords, word):
-		return field == fieldInactive, true, nil
-	case slices.Contains(noWords, word):
-		return field == fieldActive, true, nil
-	case slices.Contains(activeWords, word):
-		return false, true, nil
-	case slices.Contains(inactiveWords, word):
-		return true, true, nil
-	case value == "" || slices.Contains(absentWords, word):
-		return false, false, nil
-	}
-	return false, false, fmt.Errorf("%.32q is not yes, no, active or inactive: correct it, or leave the column out with --column %s=", value, field)
-}
-
 // listSeparators separate the groups in a cell. Commas do so only if the whole column has none of these.
 const listSeparators = ";|\n"
 
@@ -239,8 +211,8 @@ func groupNames(value string, commas bool) (names []string) {
 func isDistinguished(value string) bool { return len(value) > 3 && strings.EqualFold(value[:3], "CN=") }
 
 var (
-	escape   = strings.NewReplacer(`\`, `\\`, ";", `\;`, "|", `\|`)
-	unescape = strings.NewReplacer(`\\`, `\`, `\;`, ";", `\|`, "|", `\,`, ",", `\+`, "+", `\#`, "#", `\"`, `"`, `\=`, "=")
+	escape   = strings.NewReplacer(`\`, `\\`, ";", `\;`, "|", `\|`, "X'", `X\'`)
+	unescape = strings.NewReplacer(`\\`, `\`, `\;`, ";", `\|`, "|", `\,`, ",", `\+`, "+", `\#`, "#", `\"`, `"`, `\=`, "=", `\'`, "'")
 )
 
 // splitEscaped splits value at the separators that no backslash precedes. The result has at least one item.

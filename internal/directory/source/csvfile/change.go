@@ -17,14 +17,12 @@ import (
 
 // Import is the change that importing a file would make to a snapshot of the directory.
 type Import struct {
-	Change      directory.Change
-	Managed     int                // people in the file who are left as they are, because SCIM or LDAP provides them
-	Deactivated int                // people who are active so far and inactive in the file
-	KeptOut     directory.Mentions // people who stay deactivated because the file does not say whether they are active
-	Missing     []directory.Person // people from earlier files who are not in this one
-	Skipped     int                // rows that name no person
-	Losses      []string           // describes what the change removes most of; the operator must confirm that
-	Warnings    []string
+	Change   directory.Change
+	Managed  int                // people in the file who are left as they are, because SCIM or LDAP provides them
+	Missing  []directory.Person // people from earlier files who are not in this one
+	Skipped  int                // rows that name no person
+	Losses   []string           // describes what the change removes most of; the operator must confirm that
+	Warnings []string
 
 	file    *File
 	before  *directory.Snapshot
@@ -40,9 +38,11 @@ type Import struct {
 	teamless int                // active people who lose their last group
 	stillIn  directory.Mentions // people whom the file deactivates in vain, because SCIM or LDAP provides them
 
-	undated       directory.Mentions // likewise for a leaving date
-	addedInactive directory.Mentions
-	expired       directory.Mentions // people whom the file would let in after their leaving date
+	undated directory.Mentions // likewise for a leaving date
+
+	refused  []Effect
+	formerly map[presence.UserID]presence.UserID // by the user of a row, that of the entry which it replaces, if they differ
+	keptOut  map[presence.UserID]string          // why a person stays out although their row does not say so
 }
 
 // Import compares the file with the directory. A field for which the file has no column keeps its value. If maxRemovals
@@ -55,14 +55,17 @@ func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 	}
 	m := &Import{
 		Skipped: f.skipped, Warnings: slices.Clone(f.warnings),
-		file: f, before: s, present: map[presence.UserID]bool{}, teams: teams, ids: map[string]string{},
+		file: f, before: s, present: make(map[presence.UserID]bool, len(f.rows)), teams: teams, ids: map[string]string{},
+		numbers: make([]int, 0, len(f.rows)), formerly: map[presence.UserID]presence.UserID{}, keptOut: map[presence.UserID]string{},
 	}
 	if err := m.selectGroups(); err != nil {
 		return nil, err
 	}
 	m.Change.Fields, m.Change.Renames = f.columns.stated(), f.renames(s)
 	m.Change.Now = f.options.Now
-	f.useStoredZones(s, m.Change.Renames)
+	m.Change.Memory = f.memoryLeft()
+	m.Change.People = make([]directory.Person, 0, len(f.rows))
+	f.settle(s, m.Change.Renames)
 	for i := range f.rows {
 		if err := m.addRow(&f.rows[i]); err != nil {
 			return nil, err
@@ -109,8 +112,6 @@ func (m *Import) warnOfStates() {
 	}{
 		{m.stillIn, "Not deactivated, because SCIM or LDAP provides them: %s. Deactivate them there."},
 		{m.undated, "The leaving date has no effect, because SCIM or LDAP provides them: %s. Deactivate them there on that day."},
-		{m.addedInactive, "Added as inactive, so neither shown nor let in: %s."},
-		{m.expired, "Not let in, because their leaving date has come: %s. Change or remove it in a column Leaving date."},
 	} {
 		if w.people.Count > 0 {
 			m.Warnings = append(m.Warnings, fmt.Sprintf(w.format, w.people))
@@ -136,18 +137,15 @@ func (m *Import) addRow(one *row) error {
 		m.present[one.person.User] = true
 		return nil
 	}
+	if one.verdict.refusal != "" {
+		m.refuse(one, &p)
+		return nil
+	}
 	if former.User.Valid() && old.Source.Listed() {
 		return m.file.columns.errorAt(one.number, m.file.columns.claim, fmt.Errorf("%.64q has this value already", old.Name()))
 	}
 	renamed, isRename := m.Change.Renames[p.User]
-	p.ActiveUnknown = !one.stated
-	p.ExpiresStated = m.file.columns.has(fieldExpires) && !one.lacks(fieldExpires)
-	admits := one.stated && !p.Inactive
-	m.before.Keep(&p, renamed, m.file.options.Now)
-	if p.HasExpired(m.file.options.Now) && (admits || !p.Inactive) {
-		p.Inactive = true
-		m.expired.Add(&p)
-	}
+	m.keepRestrictions(one, &p, renamed)
 	if old.Source == directory.Claims && m.file.IsExport() && !former.User.Valid() && m.isUnedited(one, p, &old) {
 		if m.present[old.User] = true; !isRename { // otherwise another row is this person's
 			m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
@@ -165,23 +163,49 @@ func (m *Import) addRow(one *row) error {
 	return nil
 }
 
+// refuse leaves the person of a row as they are. They do not count as missing.
+func (m *Import) refuse(one *row, p *directory.Person) {
+	old := m.file.storedFor(m.before, one, m.Change.Renames)
+	m.present[old.User] = true
+	m.present[p.User] = true
+	if p.DisplayName+p.GivenName+p.FamilyName == "" && old.User.Valid() {
+		p = &old
+	}
+	e := effectOn(Refused, p)
+	e.Reason = fmt.Sprintf("row %d %s", one.number, one.verdict.refusal)
+	m.refused = append(m.refused, e)
+}
+
+// keepRestrictions gives p the deactivation and the leaving date that its row does not name.
+func (m *Import) keepRestrictions(one *row, p *directory.Person, renamed presence.UserID) {
+	now := m.file.options.Now
+	p.ActiveUnknown = !one.verdict.stated
+	p.ExpiresStated = m.file.columns.has(fieldExpires) && !one.lacks(fieldExpires) || one.verdict.returns
+	m.before.Keep(p, renamed, now)
+	if p.HasExpired(now) {
+		p.Inactive = true
+	}
+	switch {
+	case !p.Inactive:
+	case p.HasExpired(now) && (!one.verdict.Inactive || one.terms.status == working && m.file.IsExport()):
+		m.keptOut[p.User] = "their leaving date has come: change or remove it in a column Leaving date"
+	case !one.verdict.Inactive:
+		m.keptOut[p.User] = "the file does not say that they are active: write yes in a column Active"
+	}
+}
+
 // replace adds the person of a row to the change, in place of old if that exists.
 func (m *Import) replace(one *row, p directory.Person, old *directory.Person, exists bool) {
 	if exists {
 		m.file.columns.keepOthers(&p, old)
 		one.keepUnreadable(&p, old)
 		m.present[old.User] = true
-		if p.Inactive && !old.Inactive {
-			m.Deactivated++
+		if old.User != p.User {
+			m.formerly[p.User] = old.User
 		}
-	} else if p.Inactive {
-		m.addedInactive.Add(&p)
 	}
 	if old.Source == directory.CSV {
 		m.losses.Replace(&p, old)
-	}
-	if p.Inactive && !one.stated {
-		m.KeptOut.Add(&p)
 	}
 	m.present[p.User] = true
 	m.teams.Move(old.User, p.User)
@@ -244,7 +268,7 @@ func (c *columns) stated() (names []string) {
 		names = append(names, fieldActive)
 	}
 	for _, f := range fields {
-		if c.has(f.name) && f.name != fieldGroups || f.name == fieldMail && c.proxyIsMail {
+		if c.has(f.name) && !slices.Contains([]string{fieldGroups, fieldHired, fieldRehired}, f.name) || f.name == fieldMail && c.proxyIsMail {
 			names = append(names, cmp.Or(other[f.name], f.name))
 		}
 	}

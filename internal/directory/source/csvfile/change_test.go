@@ -62,8 +62,8 @@ func TestPeopleMoveBetweenGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, s, "Ada|ada@example.com|Board|inactive|[Board]", "Bob|bob@example.com|Board|[Board]", "Eve|eve@example.com|Sales|inactive|[Sales]")
-	if m.Deactivated != 1 || s.Counts().Groups != 2 {
-		t.Errorf("got %d deactivated people and %d groups, want 1 and 2", m.Deactivated, s.Counts().Groups)
+	if out := effectsOf(m, s).Mentions(LockedOut); out.Count != 1 || s.Counts().Groups != 2 {
+		t.Errorf("got %d deactivated people and %d groups, want 1 and 2", out.Count, s.Counts().Groups)
 	}
 }
 
@@ -97,7 +97,8 @@ func TestAddressTakesTheLettersOfTheToken(t *testing.T) {
 
 func TestExportStaysTextAndReadsBack(t *testing.T) {
 	s := directory.New(tenant, true)
-	for i, text := range []string{"=1+1", "+49 30 1", "@SUM(A1)", "-2", "0301", "1e5", "1/2", "'t Hooft", "'=x", "'12", `a;=b,-c`, `"=x`, "R|D; Inc.", "A, B", `C:\new`} {
+	for i, text := range []string{"=1+1", "+49 30 1", "@SUM(A1)", "-2", "0301", "1e5", "1/2", "'t Hooft", "'=x", "'12", `a;=b,-c`, `"=x`, "R|D; Inc.", "A, B", `C:\new`,
+		"N/A", "NULL", "'NULL", "X'41'", "#REF!", "#N/A", "-", `\N`, `="x"`} {
 		u, g := named(strings.Repeat("u", i+1)), directory.GroupID(tenant, directory.CSV, "name:"+strings.ToLower(text))
 		var err error
 		if s, err = s.Apply(directory.Change{
@@ -120,12 +121,12 @@ func TestExportStaysTextAndReadsBack(t *testing.T) {
 		}
 		r := csv.NewReader(bytes.NewReader(out.Bytes()))
 		r.Comma = separator
-		if rows, err := r.ReadAll(); err != nil || len(rows) != 16 {
-			t.Errorf("got %d rows and %v, want 16", len(rows), err)
+		if rows, err := r.ReadAll(); err != nil || len(rows) != 25 {
+			t.Errorf("got %d rows and %v, want 25", len(rows), err)
 		}
 		expect(t, mustLoad(t, nil, out.String(), byGUID), listed(s))
 		_, m, _ := load(s, out.String(), byMail, 0)
-		if plan, err := s.Plan(m.Change); err != nil || plan.Summary != (directory.Summary{Unchanged: 15}) {
+		if plan, err := s.Plan(m.Change); err != nil || plan.Summary != (directory.Summary{Unchanged: 24}) {
 			t.Errorf("importing the export changes the directory: %+v, %v", plan, err)
 		}
 	}
@@ -147,8 +148,9 @@ func TestOnlyAnExplicitValueEndsADeactivation(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if named := before.Reactivated(&m.Change); s.Active(eve) != active || (named.Count == 1) != active || (m.KeptOut.Count == 1) == active {
-				t.Errorf("%q: active is %v, with %q reactivated and %q kept out", text, s.Active(eve), named, m.KeptOut)
+			named, keptOut := effectsOf(m, s).Mentions(LetIn), effectsOf(m, s).Mentions(KeptOut)
+			if s.Active(eve) != active || (named.Count == 1) != active || (keptOut.Count == 1) == active {
+				t.Errorf("%q: active is %v, with %q reactivated and %q kept out", text, s.Active(eve), named, keptOut)
 			}
 		}
 	}
@@ -266,8 +268,8 @@ func TestReportSaysWhatColleaguesWillNotSee(t *testing.T) {
 	s, m, err := load(nil, text, byMail, 0)
 	testkit.Must(t, err)
 	expect(t, s, "Ada|ada@example.com|Cook|1", "Bob|bob@example.com|3|inactive")
-	for _, want := range []string{"the row has another: 1.", "neither shown nor let in: Bob.", "{mobile Mobile 3}"} {
-		if got := fmt.Sprint(m.Warnings, m.file.Layout.Columns); !strings.Contains(got, want) {
+	for _, want := range []string{"the row has another: 1.", "{addedInactive Bob ", "{mobile Mobile 3}"} {
+		if got := fmt.Sprint(m.Warnings, effectsOf(m, s).List, m.file.Layout.Columns); !strings.Contains(got, want) {
 			t.Errorf("want %q in %s", want, got)
 		}
 	}

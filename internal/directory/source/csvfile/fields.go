@@ -23,8 +23,10 @@ const (
 	fieldTimeZone    = "timeZone"
 	fieldActive      = "active"
 	fieldInactive    = "inactive"
-	fieldEmployment  = "employment" // a further status, which only deactivates
+	fieldEmployment  = "employment" // a further status, in which unknown words are kinds of contract
 	fieldExpires     = "expires"
+	fieldHired       = "hired" // a start after the leaving date shows that the person was hired again
+	fieldRehired     = "rehired"
 	fieldGroups      = "groups"
 )
 
@@ -63,10 +65,18 @@ var fields = []field{
 		func(p *directory.Person) *string { return &p.Office }},
 	{fieldTimeZone, "timezone zeitzone",
 		func(p *directory.Person) *string { return &p.TimeZone }},
-	{fieldActive, "active accountenabled enabled aktiv aktiviert kontoaktiviert useraccountcontrol accountstatus status oktauserstatus userstatus", nil},
+	{fieldActive, "active accountenabled enabled aktiv aktiviert kontoaktiviert useraccountcontrol accountstatus status oktauserstatus userstatus activestatus", nil},
 	{fieldInactive, "inactive disabled suspended blocked blockcredential inaktiv deaktiviert gesperrt", nil},
-	{fieldEmployment, "employmentstatus employeestatus workerstatus mitarbeiterstatus beschaftigungsstatus", nil},
-	{fieldExpires, "leavingdate accountexpires accountexpirationdate shadowexpire employeeleavedatetime terminationdate exitdate austrittsdatum austritt", nil},
+	{fieldEmployment, "employmentstatus employeestatus workerstatus positionstatus lifecyclestatus assignmentstatus " +
+		"mitarbeiterstatus beschaftigungsstatus", nil},
+	{fieldExpires, "leavingdate accountexpires accountexpirationdate shadowexpire employeeleavedatetime terminationdate exitdate " +
+		"austrittsdatum austritt dateoftermination termdate terminatedon employmentenddate separationdate dateofexit dateofleaving " +
+		"lastdayofemployment beschaftigungsende " +
+		// These come last, because they are earlier during a garden leave, and some systems keep them after a new hire.
+		"lastworkingday lastdayofwork lastworkday lastdayworked lastdateworked lastday letzterarbeitstag", nil},
+	{fieldHired, "hiredate employeehiredate employmentstartdate startdate dateofhire datehired hiredon dateofjoining joiningdate joindate " +
+		"eintrittsdatum eintritt anstelldatum anstellungsdatum einstellungsdatum startdatum beschaftigungsbeginn originalhiredate", nil},
+	{fieldRehired, "rehiredate hirerehiredate lasthiredate latesthiredate mostrecenthiredate dateofrehire wiedereintritt wiedereintrittsdatum", nil},
 	{fieldGroups, "groups group teams gruppen gruppe memberof mitgliedvon", nil},
 }
 
@@ -76,17 +86,21 @@ var employeeID = field{name: fieldID, headers: "employeeid employeenumber employ
 
 // Headers that get special treatment, as normalised by headerKey.
 const (
-	headerOwnID      = "rollcallid"         // the user's id, as Write exports it
-	headerObjectGUID = "objectguid"         // Active Directory's id, which is not the one in Entra's tokens
-	headerClass      = "objectclass"        // csvde also exports groups and computers
-	headerControl    = "useraccountcontrol" // Active Directory's flags
-	headerProxies    = "proxyaddresses"     // has the main address too, after SMTP: in capitals
-	headerBlocked    = "blockcredential"    // only Microsoft 365 has it
-	headerUser       = "user"               // the display name in Okta's reports, and elsewhere often a login name
-	headerRowNumber  = "id"                 // often only numbers the rows
-	headerShadow     = "shadowexpire"
-	headerSlack      = "billingactive" // only Slack has it, whose display name is a nickname
+	headerOwnID       = "rollcallid"         // the user's id, as Write exports it
+	headerObjectGUID  = "objectguid"         // Active Directory's id, which is not the one in Entra's tokens
+	headerClass       = "objectclass"        // csvde also exports groups and computers
+	headerControl     = "useraccountcontrol" // Active Directory's flags
+	headerProxies     = "proxyaddresses"     // has the main address too, after SMTP: in capitals
+	headerBlocked     = "blockcredential"    // only Microsoft 365 has it
+	headerUser        = "user"               // the display name in Okta's reports, and elsewhere often a login name
+	headerRowNumber   = "id"                 // often only numbers the rows
+	headerShadow      = "shadowexpire"
+	headerLeavingDate = "leavingdate"   // as Write exports it
+	headerSlack       = "billingactive" // only Slack has it, whose display name is a nickname
 )
+
+// expiryHeaders name the day on which an account expires.
+var expiryHeaders = []string{"accountexpires", "accountexpirationdate", headerShadow}
 
 // remark matches what exports add to a header, such as [Required].
 var remark = regexp.MustCompile(`\[[^\]]*\]|\([^)]*\)`)

@@ -16,7 +16,7 @@ const exampleRows = 50
 // Headers returns the columns from which an operator can choose, also for a file that Read refuses. If no header is
 // known, it takes the first row for the header.
 func Headers(data []byte, o Options) (list []Header) {
-	text, _, err := decode(data, o.Encoding)
+	text, _, err := decode(data, &o)
 	if err != nil {
 		return nil
 	}

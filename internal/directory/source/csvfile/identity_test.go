@@ -48,12 +48,12 @@ func TestALeavingDateIsKeptUntilItsDay(t *testing.T) {
 	s = mustLoad(t, s, exported(t, s), o)
 	s, m, _ := load(s, "Email,Active\na@example.com,yes\nb@example.com,yes\n", o, 0)
 	wantList(t, s, "a@example.com|a@example.com|inactive\nb@example.com|b@example.com|Asia/Tokyo")
-	if !strings.Contains(fmt.Sprint(m.Warnings), "leaving date has come: a@example.com") {
-		t.Errorf("got the warnings %q", m.Warnings)
+	if got := effectsOf(m, s).List; len(got) != 1 || got[0].Name != "a@example.com" || !strings.Contains(got[0].Reason, "leaving date has come") {
+		t.Errorf("got the effects %v", got)
 	}
-	midnight := time.Date(2029, 3, 30, 15, 0, 0, 0, time.UTC)
+	midnight := time.Date(2029, 3, 31, 15, 0, 0, 0, time.UTC)
 	if before, then := s.Expire(midnight.Add(-time.Second)), s.Expire(midnight); len(before.People) != 0 || len(then.People) != 1 {
-		t.Errorf("got %v before that day in Tokyo, and %v on it", before.People, then.People)
+		t.Errorf("got %v on the last day in Tokyo, and %v after it", before.People, then.People)
 	}
 	if _, _, err := load(s, "Email,Leaving date\nb@example.com,end of March\n", o, 0); !strings.Contains(fmt.Sprint(err), `"end of March" is not a date`) {
 		t.Errorf("got %v", err)

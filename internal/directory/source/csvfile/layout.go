@@ -22,6 +22,8 @@ type Options struct {
 	Encoding    string            // the encoding of a file that is not Unicode; empty means Windows-1252, if the text fits it
 	Now         time.Time         // accounts that expire until then are inactive
 
+	Memory int64 // the bytes that the import may take, including the file's; 0 means no limit
+
 	Names     bool   // users' ids may be derived from names; otherwise they are GUIDs
 	UserClaim string // the claim that names the user in tokens; empty if any column will do
 	// OtherClaims says that not all tokens of the tenant have UserClaim.
@@ -40,6 +42,9 @@ type Layout struct {
 	Columns    []Column `json:"columns"`
 	Ignored    []string `json:"ignored"`    // the headers of the other columns
 	GroupsFrom []string `json:"groupsFrom"` // the headers of the columns that make groups
+
+	// LastDay says that the column of the field expires has the last working day, and not the first day out.
+	LastDay bool `json:"lastDay,omitempty"`
 
 	Sample string `json:"sample,omitempty"` // a value by which the operator can check an encoding that is only assumed
 }
@@ -155,6 +160,11 @@ func (c *columns) has(field string) bool {
 	return ok
 }
 
+// decideAccess reports whether any column can keep a person out.
+func (c *columns) decideAccess() bool {
+	return slices.ContainsFunc([]string{fieldActive, fieldInactive, fieldEmployment, fieldExpires}, c.has)
+}
+
 func chooseColumns(h header, o *Options) (*columns, error) {
 	c := &columns{header: h, byField: map[string]int{}}
 	chosen, err := c.takeChosen(o.Columns)
@@ -167,7 +177,8 @@ func chooseColumns(h header, o *Options) (*columns, error) {
 	}
 	for _, f := range fields {
 		if !chosen[f.name] {
-			if err := c.recognise(f); err != nil {
+			// Of two start dates under one header, neither is taken.
+			if err := c.recognise(f); err != nil && f.name != fieldHired && f.name != fieldRehired {
 				return nil, err
 			}
 		}
@@ -334,6 +345,7 @@ func (c *columns) chooseGroups(source string) error {
 // describe fills in the columns of a layout, given the first value of each field.
 func (c *columns) describe(l *Layout, examples map[string]string) {
 	l.UserColumn, l.Columns, l.Ignored, l.GroupsFrom = c.cells[c.user], []Column{}, []string{}, []string{}
+	l.LastDay = c.has(fieldExpires) && c.meaning() == lastDay
 	for _, f := range fields {
 		i, ok := c.byField[f.name]
 		if !ok && f.name == fieldMail && examples[fieldMail] != "" {

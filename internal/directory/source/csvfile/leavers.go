@@ -5,39 +5,82 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/source/intake"
 	"rollcall/presence"
 )
 
-// leavingDate is the cell of a row's leaving date, with what the row's other cells say about the person's state.
-type leavingDate struct {
-	text             string
-	inactive, stated bool
-}
-
-// useStoredZones reads each leaving date again in the time zone that the directory has for the person, if the row keeps that.
-func (f *File) useStoredZones(s *directory.Snapshot, renames map[presence.UserID]presence.UserID) {
-	for i := range f.rows {
-		one := &f.rows[i]
-		if one.date.text == "" || f.columns.has(fieldTimeZone) && !one.lacks(fieldTimeZone) {
-			continue
-		}
-		p, _, _ := f.identify(s, one) // Import reports the error
-		old, ok := s.BySourceID(directory.CSV, p.SourceID)
-		if !ok {
-			old, _ = s.Person(cmp.Or(renames[p.User], p.User))
-		}
-		if at, err := intake.LeavingDate(one.date.text, old.TimeZone, f.options.Now); err == nil {
-			one.person.Expires = at
-			expired := one.person.HasExpired(f.options.Now)
-			one.person.Inactive, one.stated = one.date.inactive || expired, one.date.stated || expired
+// allRows yields the rows that are kept, whether or not they name a user.
+func (f *File) allRows(yield func(*row) bool) {
+	for _, list := range [][]row{f.rows, f.unnamed, f.unwanted} {
+		for i := range list {
+			if !yield(&list[i]) {
+				return
+			}
 		}
 	}
 }
 
-// addLeaver keeps a row that deactivates. It leaves out the invalid values; faults are those that were found so far.
+// settle gives each row its verdict, in the light of what s has stored for its person.
+func (f *File) settle(s *directory.Snapshot, renames map[presence.UserID]presence.UserID) {
+	for one := range f.allRows {
+		var old directory.Person
+		if one.terms.dates != nil { // a status alone means the same for everybody
+			old = f.storedFor(s, one, renames)
+		}
+		one.verdict = one.terms.judge(f.circumstances(one, &old))
+		if one.conflict != "" {
+			one.verdict = verdict{refusal: one.conflict}
+		}
+		one.person.Inactive = one.verdict.Inactive
+		one.person.Expires = one.verdict.Leaves
+	}
+}
+
+// storedFor returns the entry or the placeholder that a row would replace, or the zero Person.
+func (f *File) storedFor(s *directory.Snapshot, one *row, renames map[presence.UserID]presence.UserID) directory.Person {
+	if c := s.Counts(); c.People+c.Inactive == 0 {
+		return directory.Person{}
+	}
+	p, _, _ := f.identify(s, one) // Import reports the error
+	if old, ok := s.BySourceID(directory.CSV, p.SourceID); ok {
+		return old
+	}
+	u := cmp.Or(renames[p.User], p.User)
+	old, ok := s.Person(u)
+	if !ok {
+		old, _ = s.Restricted(u)
+	}
+	return old
+}
+
+// circumstances returns those of a row. old is the person's entry, or empty.
+func (f *File) circumstances(one *row, old *directory.Person) *circumstances {
+	c := &circumstances{known: old.User.Valid(), stored: old.Standing(), meaning: f.columns.meaning(), now: f.options.Now}
+	zone := one.person.TimeZone
+	if !f.columns.has(fieldTimeZone) || one.lacks(fieldTimeZone) {
+		zone = old.TimeZone
+	}
+	if c.meaning == lastDay {
+		// HR systems rarely export a time zone, and in America a day of UTC ends in the afternoon.
+		zone = cmp.Or(zone, old.Own.TimeZone)
+	}
+	if zone != "" {
+		c.zone = f.location(zone)
+	}
+	return c
+}
+
+func (f *File) location(zone string) *time.Location {
+	if f.locations[zone] == nil {
+		f.locations[zone] = intake.Location(zone)
+	}
+	return f.locations[zone]
+}
+
+// addLeaver keeps a row that may deactivate. It leaves out the invalid values; faults are those that were found so far.
 func (r *reader) addLeaver(one row, faults []error) error {
 	p, leftOut, err := intake.Clean(one.person)
 	if err != nil {
@@ -54,14 +97,14 @@ func (r *reader) addLeaver(one row, faults []error) error {
 		r.leaveOut(fault)
 	}
 	one.person = p
-	r.rows = append(r.rows, one)
+	r.keep(&r.rows, &one)
 	return nil
 }
 
 // addUnnamed keeps a row that deactivates but has no valid user. An earlier file may have listed its id or user name.
 func (r *reader) addUnnamed(one row) {
 	one.name, one.person.User = "", presence.UserID{}
-	r.unnamed = append(r.unnamed, one)
+	r.keep(&r.unnamed, &one)
 }
 
 // leaveOut warns of an invalid value that does not refuse the file.
@@ -106,32 +149,45 @@ func (f *File) yieldKeys() {
 	}
 }
 
-// Deactivates reports whether a row deactivates somebody. f may be nil.
+// Deactivates reports whether a row may deactivate somebody. f may be nil.
 func (f *File) Deactivates() bool {
-	return f != nil && (len(f.unnamed)+len(f.unwanted) > 0 || slices.ContainsFunc(f.rows, func(one row) bool { return one.person.Inactive }))
+	if f == nil {
+		return false
+	}
+	for one := range f.allRows {
+		if one.terms.mayHaveLeft(f.options.Now) {
+			return true
+		}
+	}
+	return false
 }
 
 // Deactivations returns the part of a refused file that is applied nevertheless. It leaves out a person whom another row
 // lists without deactivating them, and a row whose meaning depends on what was misread.
 func (f *File) Deactivations(s *directory.Snapshot) *intake.Deactivations {
 	anyCase := func(p *directory.Person) string { return cmp.Or(p.Folded, p.User.MRI) }
-	f.useStoredZones(s, nil)
+	f.settle(s, nil)
 	staying := map[string]bool{}
 	var leaving []directory.Person
-	for _, one := range slices.Concat(f.rows, f.unnamed, f.listedUnwanted(s)) {
-		p, former, _ := f.identify(s, &one) // the user that the row names is deactivated all the same
-		if former.User.Valid() && p.Inactive {
-			leaving = append(leaving, former)
-		}
-		switch {
-		case !p.Inactive:
-			staying[anyCase(&p)] = true
-		case one.coded && f.unknownStatus, f.misread && !isASCII(one.name):
-		default:
-			leaving = append(leaving, p)
+	for _, rows := range [][]row{f.rows, f.unnamed, f.listedUnwanted(s)} {
+		for i := range rows {
+			one := &rows[i]
+			p, former, _ := f.identify(s, one) // the user that the row names is deactivated all the same
+			switch {
+			case !p.Inactive || f.elsewhere[one.userKey()]:
+				staying[anyCase(&p)] = true
+			case one.coded && f.unknownStatus, f.misread && !isASCII(one.name):
+			case f.partial && one.terms.status != blocked && f.columns.meaning() != expiry:
+				// An employment has ended, and the unread rows may have the next one.
+			case former.User.Valid():
+				leaving = append(leaving, former, p)
+			default:
+				leaving = append(leaving, p)
+			}
 		}
 	}
 	d := intake.NewDeactivations(s)
+	d.Change.Memory = f.memoryLeft()
 	for _, p := range leaving {
 		if former, ok := s.BySourceID(directory.CSV, p.SourceID); ok && staying[anyCase(&former)] {
 			p.SourceID = ""
@@ -150,7 +206,7 @@ func (f *File) listedUnwanted(s *directory.Snapshot) []row {
 	return slices.DeleteFunc(slices.Clone(f.unwanted), func(one row) bool {
 		p, _, _ := f.identify(s, &one)
 		old, known := s.Person(p.User)
-		return !known || old.Inactive || old.Source > directory.CSV
+		return !p.Inactive || !known || old.Inactive || old.Source > directory.CSV
 	})
 }
 
@@ -161,7 +217,6 @@ func (m *Import) addUnwanted() {
 		if old, _ := m.before.Person(p.User); !m.present[old.User] {
 			old.Inactive, m.present[old.User] = true, true
 			m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)
-			m.Deactivated++
 		}
 	}
 }
@@ -171,13 +226,14 @@ func (m *Import) addUnnamed() {
 	first, unknown := 0, 0
 	for i := range m.file.unnamed {
 		one := &m.file.unnamed[i]
+		if !one.person.Inactive { // the rest of the row has explained its status or date
+			m.Skipped++
+			continue
+		}
 		old, ok := m.before.BySourceID(directory.CSV, sourceID(one))
 		if !ok || m.present[old.User] {
 			first, unknown = cmp.Or(first, one.number), unknown+1
 			continue
-		}
-		if !old.Inactive {
-			m.Deactivated++
 		}
 		old.Inactive, m.present[old.User] = true, true
 		m.Change.People, m.numbers = append(m.Change.People, old), append(m.numbers, one.number)

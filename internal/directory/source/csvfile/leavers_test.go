@@ -29,7 +29,7 @@ func TestLeaverWhoStaysInIsNamed(t *testing.T) {
 	before := with(t, mustLoad(t, nil, logins, byMail), directory.Person{User: named("sam@example.com"), DisplayName: "Sam", Source: directory.SCIM})
 	s, m, err := load(before, "Login,Email,Active\neve,,no\nkrbtgt,,no\nsam,sam@example.com,no\n", byMail, 0)
 	testkit.Must(t, err)
-	if !s.Deactivated(named("eve@example.com")) || m.Deactivated != 1 || m.Skipped != 1 {
+	if !s.Deactivated(named("eve@example.com")) || effectsOf(m, s).Mentions(LockedOut).Count != 1 || m.Skipped != 1 {
 		t.Errorf("a leaver without an address: %+v", m)
 	}
 	if said := fmt.Sprint(m.Warnings); !strings.Contains(said, "sign nobody out: 1, such as row 3") || !strings.Contains(said, "provides them: Sam") {
@@ -43,7 +43,7 @@ func TestRefusedFileKeepsItsCertainDeactivations(t *testing.T) {
 	for _, c := range []struct{ rows, want string }{
 		{bad + eve, "eve"},
 		{strings.Repeat(bad, 2*maxErrors) + eve, "eve"},
-		{eve + eve, "eve"},
+		{bad + eve + eve, "eve"},
 		{eve + `"Bob,bob`, "eve"},
 		{"Bob,bob,bob@example.com,perhaps\n" + eve, "eve"},
 		{"Pawe\xb3,eve,eve@example.com,no\n", "eve"},
@@ -51,7 +51,10 @@ func TestRefusedFileKeepsItsCertainDeactivations(t *testing.T) {
 		{bad + "Tom,tom,tom@example.com,no\n", "tom"},
 		{bad + "Eve,eve,tom@example.com,no\n", "eve tom"},
 		{bad + "Ada,ada,ada@example.com,yes\nTom,ada,tom@example.com,no\n", "tom"},
-		{eve + "Eve,eve2,EVE@example.com,yes\n", ""},
+		{bad + eve + "Eve,eve2,EVE@example.com,yes\n", ""},
+		{eve + "Eve, Jr.,eve,eve@example.com,yes\n", ""},
+		{bad + "Eve,eve,eve@example.com,Terminated\n", "eve"},
+		{"Eve,eve,eve@example.com,Terminated\nEve,eve,eve@exa", ""},
 		{"Eve,eve,eve@example.com,no,yes\n", ""},
 		{"Bob,bob,bob@example.com,2\nEve,eve,eve@example.com,0\n", ""},
 	} {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"golang.org/x/text/unicode/norm"
@@ -37,6 +38,13 @@ type File struct {
 
 	misread       bool // the encoding seems to be wrong
 	unknownStatus bool // some row has a status that is not understood
+
+	// A row that is not kept may say that a leaver of another row works here again.
+	elsewhere map[string]bool // holds the userKey of each such row
+	partial   bool            // the end of the file is not read
+
+	memory    int64                     // the bytes that the file and its rows take
+	locations map[string]*time.Location // caches time zones by name
 }
 
 // row is one person of a file.
@@ -44,14 +52,19 @@ type row struct {
 	number     int
 	person     directory.Person // has only the fields for which the file has columns
 	name       string           // the text from which the user's id is derived; empty if the file has the id
-	stated     bool             // the row says whether the person is active
-	coded      bool             // it says so by a digit, which has no fixed meaning if the column has other codes too
-	managed    bool             // the row is from an export, and says that SCIM or LDAP provided the person
-	unreadable []field          // those whose cell has an error value, and which keep what is stored
-	date       leavingDate
+	terms      terms
+	verdict    verdict // set by settle; until then, person.Inactive only says that the row may deactivate
+	conflict   string  // how another row of the person contradicts this one
+	coded      bool    // it deactivates by a digit, which has no fixed meaning if the column has other codes too
+	managed    bool    // the row is from an export, and says that SCIM or LDAP provided the person
+	unreadable []field // those whose cell has an error value, and which keep what is stored
+	memory     int64
 	groupsCell string
 	groups     []string
 }
+
+// userKey returns a text that is equal for the rows of one user.
+func (one *row) userKey() string { return cmp.Or(strings.ToLower(one.name), one.person.User.MRI) }
 
 // People returns the number of people in the file.
 func (f *File) People() int { return len(f.rows) }
@@ -66,19 +79,21 @@ func (f *File) IsExport() bool { return f.columns.keys[f.columns.user] == header
 
 type reader struct {
 	File
-	class    int               // the column of objectClass, or -1
-	seen     map[string]int    // the row of each user, by MRI or by address in lower case
-	zones    map[string]string // caches the time zones already validated, because loading one is slow
-	spelling *spelling         // nil unless the encoding is only assumed
-	damaged  bool              // a name was garbled before it came into the file
-	mobiles  int               // the mobile numbers that are left out
+	class    int                        // the column of objectClass, or -1
+	orders   [rehired + 1]intake.Orders // what the cells of each column with dates show
+	lone     []loneCell                 // the latest rows, if they may be notes below the table
+	tooLarge bool                       // only the rows that may deactivate are kept
+	zones    map[string]string          // caches the time zones already validated, because loading one is slow
+	spelling *spelling                  // nil unless the encoding is only assumed
+	damaged  bool                       // a name was garbled before it came into the file
+	mobiles  int                        // the mobile numbers that are left out
 	errs     []error
 }
 
 // Read parses a file with people of a tenant. Its errors are meant for the operator, one to a line. With an error the
 // File is nil, or good only for Deactivations.
 func Read(data []byte, tenant presence.TenantID, o Options) (*File, error) {
-	text, encoding, err := decode(data, o.Encoding)
+	text, encoding, err := decode(data, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +101,11 @@ func Read(data []byte, tenant presence.TenantID, o Options) (*File, error) {
 		return nil, errors.New("the file is empty")
 	}
 	r := &reader{
-		File: File{tenant: tenant, options: &o, examples: map[string]string{}}, seen: map[string]int{}, zones: map[string]string{"": ""},
+		File: File{
+			tenant: tenant, options: &o, examples: map[string]string{}, elsewhere: map[string]bool{}, locations: map[string]*time.Location{},
+			memory: int64(len(data)),
+		},
+		zones: map[string]string{"": ""}, orders: [...]intake.Orders{{}, {}, {}},
 	}
 	if encoding == western && o.Encoding == "" {
 		r.spelling = &spelling{words: map[string]bool{}}
@@ -102,7 +121,11 @@ func Read(data []byte, tenant presence.TenantID, o Options) (*File, error) {
 		return nil, errors.Join(err, misread)
 	}
 	r.class = slices.Index(h.keys, headerClass)
+	r.rows = make([]row, 0, o.expectedRows(text))
 	r.readRows(rows)
+	r.settleOrders()
+	r.joinRows()
+	r.settle(directory.New(tenant, true), nil)
 	r.yieldKeys()
 	r.Layout = Layout{Encoding: encoding, Separator: string(rows.separator)}
 	r.columns.describe(&r.Layout, r.examples)
@@ -141,27 +164,61 @@ func (r *reader) fail(err error) {
 
 // readRows goes on after an invalid row, because a later one may deactivate somebody.
 func (r *reader) readRows(rows *records) {
-	for len(r.rows)+len(r.unnamed) <= 2*directory.MaxPeople {
+	for len(r.rows)+len(r.elsewhere) <= 2*directory.MaxPeople {
 		cells, number, err := rows.next()
-		switch width := len(r.columns.cells); {
+		width, kept := len(r.columns.cells), len(r.rows)
+		switch {
 		case errors.Is(err, io.EOF):
+			r.leaveOutNotes()
 			return
 		case err != nil: // after a syntax error, the start of the next row is unknown
 			r.fail(err)
+			r.partial = true
 			return
-		case isBlank(cells) || r.repeatsHeader(cells):
+		case isBlank(cells) || r.repeatsHeader(cells) || strings.HasPrefix(cells[0], markdownFence):
 		case len(cells) > width && !isBlank(cells[width:]):
 			r.fail(fmt.Errorf("row %d has %d cells and the header %d: put quotation marks around text with %q in it",
 				number, len(cells), width, rows.separator))
+			for _, cell := range cells { // any of them may name the user
+				r.noteElsewhere(keyOfCell(cell))
+			}
 		case len(cells) < width && rows.cutOff():
 			r.fail(fmt.Errorf("row %d ends after %d of %d cells, without a line break: the file seems cut off", number, len(cells), width))
+			r.partial = true
+		case r.mayBeNote(cells):
+			r.lone = append(r.lone, loneCell{number, cells[0]})
 		default:
-			before := len(r.rows) + len(r.unnamed)
-			if r.fail(r.readRow(number, cells)); before == directory.MaxPeople && len(r.rows)+len(r.unnamed) > before {
-				r.fail(fmt.Errorf("row %d: a tenant can have %d people", number, directory.MaxPeople))
-			}
+			r.readLoneCells()
+			r.fail(r.readRow(number, cells))
+		}
+		if !r.keepWithinLimits(number, kept) {
+			break
 		}
 	}
+	r.partial = true
+}
+
+// keepWithinLimits reports whether more rows can be read after the given one. kept is the number of rows before it.
+func (r *reader) keepWithinLimits(number, kept int) bool {
+	if r.tooLarge {
+		r.dropStaying(kept)
+	}
+	err := r.checkSize(number)
+	if err == nil || r.tooLarge {
+		return err == nil
+	}
+	r.errs = slices.Insert(r.errs, 0, err) // other errors must not hide it
+	r.tooLarge = true
+	r.dropStaying(0)
+	return r.columns.decideAccess()
+}
+
+// keyOfCell returns the userKey of a row whose user a cell would name.
+func keyOfCell(cell string) string {
+	if guid, ok := presence.GUIDText(trim(cell)); ok {
+		return "8:orgid:" + guid
+	}
+	return strings.ToLower(strings.Clone(address(trim(cell))))
 }
 
 func isBlank(cells []string) bool {
@@ -195,7 +252,7 @@ func (r *reader) readRow(number int, cells []string) error {
 		r.skipped++
 		return nil
 	}
-	c, one := r.columns, row{number: number, person: directory.Person{Source: directory.CSV}}
+	c, one := r.columns, row{number: number, person: directory.Person{Source: directory.CSV}, memory: r.columns.memoryOf(cells)}
 	if slices.ContainsFunc(c.skip, func(rule skipRule) bool { return rule.matches(r.value(cells, rule.column)) }) {
 		r.skipRow(one, cells)
 		return nil
@@ -215,9 +272,7 @@ func (r *reader) readRow(number int, cells []string) error {
 		return nil
 	}
 	if err := r.readUser(&one, user, column); err != nil {
-		if one.person.User.Valid() {
-			r.rows = append(r.rows, one)
-		} else if one.person.Inactive {
+		if one.person.Inactive {
 			r.addUnnamed(one)
 		}
 		return c.errorAt(number, column, err)
@@ -226,13 +281,19 @@ func (r *reader) readRow(number int, cells []string) error {
 		return r.addLeaver(one, faults)
 	}
 	err := r.clean(&one.person)
-	r.rows = append(r.rows, one)
+	r.keep(&r.rows, &one)
 	if len(faults) > 0 {
 		return faults[0]
 	} else if err != nil {
 		return c.locate(number, err)
 	}
 	return nil
+}
+
+// keep adds a row to one of the file's lists.
+func (r *reader) keep(list *[]row, one *row) {
+	*list = append(*list, *one)
+	r.memory += one.memory
 }
 
 // userOf returns the text that names the user of a row, and its column.
@@ -249,11 +310,11 @@ func (r *reader) userOf(one *row, cells []string) (user string, column int) {
 
 // skipRow leaves out a row, unless it deactivates: an earlier file may have listed the person.
 func (r *reader) skipRow(one row, cells []string) {
-	scratch := reader{File: File{tenant: r.tenant, options: r.options, columns: r.columns, examples: map[string]string{}}, seen: map[string]int{}}
+	scratch := reader{File: File{tenant: r.tenant, options: r.options, columns: r.columns, examples: map[string]string{}}, orders: r.orders}
 	scratch.readFields(&one, cells)
 	user, column := r.userOf(&one, cells)
 	if r.skipped++; one.person.Inactive && scratch.readUser(&one, user, column) == nil {
-		r.unwanted = append(r.unwanted, one)
+		r.keep(&r.unwanted, &one)
 	}
 }
 
@@ -263,7 +324,7 @@ func (r *reader) readFields(one *row, cells []string) (faults []error) {
 	for _, f := range fields {
 		if i, ok := c.byField[f.name]; ok {
 			value := r.value(cells, i)
-			if err := checkNoError(value); err != nil && (f.text != nil || f.name == fieldGroups || f.name == fieldMobile) {
+			if err := checkNoError(value); err != nil && !strings.HasPrefix(cells[i], "'") && (f.text != nil || f.name == fieldGroups || f.name == fieldMobile) {
 				r.leaveOut(c.errorAt(one.number, i, err))
 				one.unreadable, value = append(one.unreadable, f), ""
 			} else if value == "" && i < len(cells) && isFailedLookup(cells[i]) {
@@ -276,6 +337,7 @@ func (r *reader) readFields(one *row, cells []string) (faults []error) {
 			}
 		}
 	}
+	p.Inactive = one.terms.mayHaveLeft(r.options.Now)
 	if p.Mail == "" && c.loginIsMail {
 		p.Mail = loginAddress(p.UserName)
 	}
@@ -307,22 +369,22 @@ func isPerson(class string) bool {
 }
 
 func (r *reader) readField(one *row, f field, headerKey, value string) (err error) {
-	p, inactive, stated := &one.person, false, false
+	p, t := &one.person, &one.terms
 	switch f.name {
 	case fieldActive, fieldInactive:
-		inactive, stated, err = readStatus(f.name, headerKey, value)
-		one.coded, r.unknownStatus = one.coded || inactive && (value == "0" || value == "1"), r.unknownStatus || err != nil
+		var s status
+		s, err = readStatus(f.name, headerKey, value)
+		t.status = max(t.status, s)
+		one.coded = one.coded || s == blocked && (value == "0" || value == "1")
+		r.unknownStatus = r.unknownStatus || err != nil
 	case fieldEmployment:
-		inactive, err = slices.Contains(inactiveWords, statusWord(value)), checkNoError(value)
+		t.status = max(t.status, r.columns.readEmployment(value))
+		err = checkNoError(value)
 	case fieldExpires:
-		if p.Expires, err = intake.LeavingDate(value, p.TimeZone, r.options.Now); headerKey == headerShadow {
-			p.Expires, err = intake.ShadowDate(value)
-		}
-		if inactive = p.HasExpired(r.options.Now); err != nil {
-			err = fmt.Errorf("%.32q %w", value, err)
-		} else if p.Expires != 0 && headerKey != headerShadow {
-			one.date = leavingDate{strings.Clone(value), p.Inactive, one.stated}
-		}
+		err = r.readDate(t, ends, headerKey, value)
+	case fieldHired, fieldRehired:
+		// A start date only explains a leaving date, so it does not refuse the file.
+		t.badStart = r.readDate(t, slices.Index(dateFields, f.name), headerKey, value) != nil || t.badStart
 	case fieldAddresses:
 		var primary string
 		if p.Addresses, primary = addresses(value); r.columns.proxyIsMail {
@@ -343,7 +405,6 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 			return nil
 		}
 	}
-	p.Inactive, one.stated = p.Inactive || inactive, one.stated || inactive || stated
 	// Clone the value, so that it does not keep the whole row in memory.
 	if value = strings.Clone(norm.NFC.String(value)); f.text != nil {
 		*f.text(p) = value
@@ -354,8 +415,32 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 	return err
 }
 
-// readUser derives the user's id from value, in the same way as from a token's user claim. It sets the id of a user who
-// is in an earlier row too.
+// readDate sets one of the dates of a row, and learns from it the order of day and month in its column.
+func (r *reader) readDate(t *terms, which int, headerKey, value string) error {
+	d, err := intake.ParseDate(value)
+	if headerKey == headerShadow {
+		var at int64
+		at, err = intake.ShadowDate(value)
+		d = intake.DateAt(at)
+	}
+	if err != nil {
+		return fmt.Errorf("%.32q %w", value, err)
+	}
+	r.orders[which].Learn(d)
+	t.setDate(which, d)
+	return nil
+}
+
+// settleOrders gives each date the order of day and month that its column shows, or else another column with dates.
+func (r *reader) settleOrders() {
+	for one := range r.allRows {
+		for i := range dateFields {
+			one.terms.setDate(i, one.terms.date(i).Settle(r.orders[i], r.orders[ends], r.orders[hired], r.orders[rehired]))
+		}
+	}
+}
+
+// readUser derives the user's id from value, in the same way as from a token's user claim.
 func (r *reader) readUser(one *row, value string, column int) (err error) {
 	if !strings.ContainsFunc(value, unicode.IsControl) { // a user on several lines is refused below
 		value = pasted.Line(value)
@@ -381,11 +466,6 @@ func (r *reader) readUser(one *row, value string, column int) (err error) {
 	if err != nil {
 		return fmt.Errorf("want a user's id, or a name of at most %d bytes on one line", presence.MaxUserName)
 	}
-	key := cmp.Or(strings.ToLower(one.name), one.person.User.MRI)
-	if first, twice := r.seen[key]; twice {
-		return fmt.Errorf("%.64q is in row %d too", value, first)
-	}
-	r.seen[key] = one.number
 	return nil
 }
 

@@ -131,6 +131,10 @@ var exports = []struct {
 		"Ada Müller,ada@home.example,ada@example.com,1,2,3,4,Elm St,Elm St\n", byMail, named("ada@example.com"), []string{"Ada Müller|ada@example.com"}},
 	{"personnel list", "Name,Email,Status,Employment status\nAda,ada@example.com,On leave,Full-time\nBob,bob@example.com,Terminated,\nEve,eve@example.com,Active,Resigned\n",
 		byMail, named("ada@example.com"), []string{"Ada|ada@example.com", "Bob|bob@example.com|inactive", "Eve|eve@example.com|inactive"}},
+	{"HR system", "```csv\nEmployee Name,Work Email,Position Status,Hire Date,Rehire Date,Termination Date\nAda,ada@example.com,A - Active,1/2/15,3/31/20,6/30/18\n" +
+		"Bob,bob@example.com,T - Terminated,1/2/15,,4/5/19\nAda,ada@example.com,T - Terminated,1/2/15,,00/00/00\nRows in this report: 3\n```",
+		Options{Names: true, UserClaim: "email", Now: time.Date(2021, 1, 1, 0, 0, 0, 0, time.UTC)}, named("ada@example.com"),
+		[]string{"Ada|ada@example.com", "Bob|bob@example.com|inactive"}},
 	{"expired accounts", "cn,uid,accountExpires\nAda,ada,9223372036854775807\nBob,bob,132539328000000000\nEve,eve,132539328010000000\n",
 		Options{Names: true, UserClaim: "preferred_username", Now: time.Date(2021, 1, 1, 0, 0, 0, 0, time.UTC)}, named("ada"), []string{"Ada|ada", "Bob|bob|inactive", "Eve|eve"}},
 	{"tabs", "Email\tFull name\tTitle\tTeams\nada@example.com\tAda Müller\t\t\"Sales, North\nAll\"\n",
@@ -150,8 +154,8 @@ func inUTF16(text string, order binary.AppendByteOrder) string {
 
 func TestOnlyAnAccountThatWorksEndsADeactivation(t *testing.T) {
 	for value, want := range map[string]bool{"ACTIVE": true, "PASSWORD_EXPIRED": true, "LOCKED_OUT": false, "STAGED": false, "On leave": false} {
-		if inactive, stated, err := readStatus(fieldActive, "status", value); inactive || stated != want || err != nil {
-			t.Errorf("%s: got inactive %t, stated %t, %v", value, inactive, stated, err)
+		if s, err := readStatus(fieldActive, "status", value); s.deactivates() || (s == working) != want || err != nil {
+			t.Errorf("%s: got the status %d, %v", value, s, err)
 		}
 	}
 }
@@ -180,7 +184,7 @@ func TestLayoutSaysWhatWasTaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(f.Layout), "{Windows-1252 ; Mail [{mail Mail a@example.com} {department Abteilung Büro}] [Nr.] [Abteilung] }"; got != want {
+	if got, want := fmt.Sprint(f.Layout), "{Windows-1252 ; Mail [{mail Mail a@example.com} {department Abteilung Büro}] [Nr.] [Abteilung] false }"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }
@@ -203,7 +207,10 @@ func TestRefusalsNameTheCause(t *testing.T) {
 		{head + "Bob, Jr.,bob@example.com,2\n", byMail, "row 3 has 4 cells and the header 3"},
 		{head + "Bob,bob@example.c", byMail, "row 3 ends after 2 of 3 cells"},
 		{head + "\"Bob,bob@example.com,2\nEve,eve@example.com,3\n", byMail, "row 3: a quoted cell is not closed"},
-		{head + strings.Repeat("x,y,z\n", 100), byMail, "row 22, column \"Email\": \"y\" is in row 3 too\nfurther rows"},
+		{head + strings.Repeat("x,y,z\n", 100), byMail, "row 22, column \"Email\": is not a mail address such as name@example.com\nfurther rows"},
+		{"Name,Email,Status\nAda,a@example.com,Active\nEve,a@example.com,Active\n", byMail, `row 3, column "Email": "a@example.com" is in row 2 too`},
+		{head + "Bob\nEve,eve@example.com,2\n", byMail, `row 3, column "Email": is empty`},
+		{"Email,Exit date\nada@example.com,2027-03-31 99:99\n", byMail, `row 2, column "Exit date": "2027-03-31 99:99" has no valid time`},
 		{"Email,Status\nada@example.com,Vollzeit\n", byMail, `row 2, column "Status": "Vollzeit" is not yes, no`},
 		{"Email,Time zone\nada@example.com,Mars\n", byMail, `row 2, column "Time zone"`},
 		{"Email,Groups\nada@example.com," + strings.Repeat("g", 300) + "\n", byMail, `row 2, column "Groups": a group's name: has 300 characters`},
@@ -224,6 +231,7 @@ func TestRefusalsNameTheCause(t *testing.T) {
 
 // limitRows has a test that exceeds each limit of the same name in docs/limits.md.
 var limitRows = map[string]func(*testing.T){
+	"import-memory": fileThatExceedsTheMemoryKeepsOnlyItsLeavers,
 	"import-rows": func(t *testing.T) {
 		for text, want := range map[string]string{
 			"Email\na@example.com" + strings.Repeat(",", 999) + "\n":   "",

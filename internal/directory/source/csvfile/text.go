@@ -3,8 +3,9 @@
 //	bytes ─▶ decode ─▶ find the header ─▶ choose columns ─▶ read rows ─▶ File ─▶ Change, against a Snapshot
 //
 // It recognises the separator and the headers that identity providers and spreadsheets use, and Unicode and Windows-1252.
-// A file with any invalid row is refused, with errors that name row and column; only its deactivations remain. A change
-// never removes a person unless the caller allows it. The package opens no file and never applies a change.
+// A file with any invalid row is refused, with errors that name row and column; only its deactivations remain. A row that is
+// valid but contradicts itself is refused alone, and its person stays as they are. A change never removes a person unless the
+// caller allows it. The package opens no file and never applies a change.
 package csvfile
 
 import (
@@ -29,9 +30,13 @@ const (
 	maxLine = 1 << 20
 )
 
-// decode returns data as UTF-8 with line feeds, and the name of its encoding. named is the encoding of a file that is
-// not Unicode, or "".
-func decode(data []byte, named string) (text []byte, encoding string, err error) {
+// decode returns data as UTF-8 with line feeds, and the name of its encoding.
+func decode(data []byte, o *Options) (text []byte, encoding string, err error) {
+	if !o.hasMemory(decodingMemory(data)) {
+		return nil, "", fmt.Errorf(`the file is too large for this node's free memory of %d MiB: export fewer columns, save it as "CSV UTF-8", or %s`,
+			o.Memory>>20, moreMemory)
+	}
+	named := o.Encoding
 	legacy, err := findEncoding(cmp.Or(named, western))
 	if err != nil {
 		return nil, "", err

@@ -16,6 +16,7 @@ import (
 type Deactivations struct {
 	Change directory.Change
 	People directory.Mentions // those who have been active so far
+	Names  []string           // the names of all of them
 
 	before *directory.Snapshot
 	room   int // the number of entries that may still be added
@@ -48,15 +49,20 @@ func (d *Deactivations) Add(p *directory.Person) {
 		return
 	case !exists:
 		d.room--
-		d.People.Add(p)
+		d.mention(p)
 	case !entry.Inactive:
-		d.People.Add(&entry)
+		d.mention(&entry)
 	}
 	if !entry.Source.Listed() {
 		entry = directory.Person{User: p.User, Folded: p.Folded, Source: p.Source, DisplayName: entry.DisplayName, Mail: entry.Mail}
 	}
 	entry.Inactive = true
 	d.Change.People = append(d.Change.People, entry)
+}
+
+func (d *Deactivations) mention(p *directory.Person) {
+	d.People.Add(p)
+	d.Names = append(d.Names, p.Name())
 }
 
 // Clean returns p as it would be stored without its invalid fields, and the error of each of those. It fails only if the

@@ -49,10 +49,12 @@ export function FieldColumn({ field, ...props }: StepProps & { field: string }) 
     const makesTeams = field === 'groups' || (field === 'department' && choices.groups !== 'column');
     choose({ columns: { ...choices.columns, [field]: chosen }, onlyGroup: makesTeams ? undefined : choices.onlyGroup });
   };
+  const meaning = preview.layout?.lastDay ? 'The last working day.' : 'The first day without access.';
+  const hint = [field === 'expires' && header && preview.layout && meaning, exampleOf(preview, header)];
   return (
     <Select
       label={fieldLabels[field]!}
-      hint={exampleOf(preview, header)}
+      hint={hint.filter(Boolean).join(' ') || undefined}
       options={options}
       value={header}
       onChange={onChange}

@@ -7,7 +7,7 @@ import { useAnswer } from '../../api.js';
 import { people } from '../../format.js';
 import { Panel, Problem } from '../../parts.js';
 import { Tick } from '../controls.js';
-import { Changes, mention, Sample } from './Changes.js';
+import { Changes, mention } from './Changes.js';
 import { Columns } from './Columns.js';
 import { send, type Choices, type Preview, type Report, type StepProps } from './requests.js';
 import { Teams } from './Teams.js';
@@ -105,7 +105,6 @@ function Outcome({
   const risky = !!(losses ?? report.renamed);
   return (
     <>
-      <Sample preview={preview} />
       <Changes report={report} />
       {doubled && (
         <p class="stale">
@@ -135,7 +134,7 @@ function Outcome({
           aria-disabled={busy}
           onClick={() => run(() => start(!!losses))}
         >
-          {busy ? 'Importing…' : `Import ${people(report.people)}`}
+          {busy ? 'Importing…' : `Import ${people(report.people - (report.refused ?? 0))}`}
         </button>
       </div>
     </>

@@ -30,7 +30,6 @@ type Count =
   | 'added'
   | 'updated'
   | 'unchanged'
-  | 'deactivated'
   | 'removed'
   | 'managed'
   | 'skipped'
@@ -40,10 +39,23 @@ type Count =
   | 'joined'
   | 'left';
 
+export interface Effect {
+  kind: string;
+  name: string;
+  address?: string;
+  /** The leaving date, with the offset of the person's time zone. */
+  at?: string;
+  was?: string;
+  reason?: string;
+  fields?: { field: string; from?: string; to?: string }[];
+}
+
 export interface Report extends Record<Count, number> {
   renamed?: number;
-  reactivated?: Mentions;
-  keptOut?: Mentions;
+  refused?: number;
+  effects?: Effect[];
+  /** Added and updated people whom `effects` lacks. */
+  unlisted?: number;
   missingNames: string[];
   warnings?: string[];
 }
@@ -56,11 +68,11 @@ export interface Preview {
     columns: { field: string; header: string }[];
     ignored: string[];
     groupsFrom: string[];
+    lastDay?: boolean;
     sample?: string;
   };
   problems?: string[];
   import?: Report;
-  sample?: { name: string; mail?: string; title?: string; phone?: string; active: boolean; groups: string[] }[];
   groups?: { name: string; people: number; selected: boolean }[];
   losses?: string[];
   doubled?: Mentions;

@@ -19,6 +19,8 @@ export const fieldLabels: Record<string, string> = {
   inactive: 'Account is blocked',
   employment: 'Employment status',
   expires: 'Leaving date',
+  hired: 'Hire date',
+  rehired: 'Rehire date',
   groups: 'Column with the teams',
 };
 
