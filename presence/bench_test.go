@@ -218,3 +218,31 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 		}
 	}
 }
+
+// BenchmarkReturnFromLeave follows weeks of leave from Monday to Friday, which have one return.
+func BenchmarkReturnFromLeave(b *testing.B) {
+	zone, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		b.Fatal(err)
+	}
+	monday := DateOf(t0.In(zone)) + Date(time.Monday+7-t0.In(zone).Weekday())
+	for _, weeks := range []Date{1, MaxLeave} {
+		var leave []Mutation
+		for week := range weeks {
+			first := monday + 7*week
+			e := Entry{Kind: OutOfOffice, FirstDay: first, LastDay: first + 4, Start: first.Start(zone).UnixMilli(), End: (first + 5).Start(zone).UnixMilli()}
+			leave = append(leave, Mutation{Op: Put, Key: LeaveKey(first.String()), Value: KeyedCalendar{Calendar: Calendar{[]Entry{e}}}, Expires: e.End})
+		}
+		r, now := benchRecord(1, leave...), monday.Start(zone)
+		r.Zone = zone
+		b.Run(fmt.Sprint(int(weeks), " weeks"), func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				r.MovedLeave(now)
+				if s, _ := Aggregate(r, now, DefaultRules); s.BackOn != monday+7*weeks {
+					b.Fatalf("back on %v", s.BackOn)
+				}
+			}
+		})
+	}
+}

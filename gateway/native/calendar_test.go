@@ -58,3 +58,29 @@ func TestZeroLengthCalendarEntryIsRefusedAndTheRestStored(t *testing.T) {
 		t.Errorf("the next answer still has %q", a.Refused)
 	}
 }
+
+func TestCalendarWithoutAReadableEntryChangesNothing(t *testing.T) {
+	n := gatewaytest.Start(t, gatewaytest.Options{})
+	alice, now := n.User(t, "alice"), time.Now()
+	c := connect(t, n, "alice", "json")
+	c.do(1, map[string]any{"type": "publish", "source": "calendar", "entries": []map[string]any{
+		{"kind": "outOfOffice", "start": now.Add(-time.Hour), "end": now.Add(time.Hour)},
+	}})
+	entries := []map[string]any{{"kind": "outOfOffice", "start": "2030-07-01T09:00:00", "end": "2030-07-01T17:00:00"}}
+
+	body := text(t, map[string]any{"source": "calendar", "entries": entries})
+	answers(t, call(t, http.MethodPost, n.URL+"/v1/publish", alice, body), 400, "entries[0].start: has no offset")
+	c.send(map[string]any{"type": "publish", "id": 2, "source": "calendar", "entries": entries})
+	if m := c.answer(2); m.Code != "bad_request" {
+		t.Errorf("socket, JSON: %+v", m)
+	}
+	b := &binary{t, dial(t, n, "rollcall.v1.proto")}
+	b.send(&messages.ClientFrame{Frame: &messages.ClientFrame_Hello{Hello: &messages.Hello{Token: alice, Endpoint: "proto"}}})
+	b.send(&messages.ClientFrame{Id: 1, Frame: &messages.ClientFrame_Publish{Publish: &messages.SourcePublish{
+		Source: "calendar", Calendar: &messages.Calendar{Entries: []*messages.CalendarEntry{{Kind: 1}}},
+	}}})
+	if f := b.until("an answer", func(f *messages.ServerFrame) bool { return f.Id == 1 }); f.GetError().GetCode() != "bad_request" {
+		t.Errorf("socket, protobuf: %v", f)
+	}
+	wants(t, call(t, http.MethodGet, n.URL+"/v1/presence?user="+gatewaytest.MRI(t, "alice"), alice, ""), `"outOfOffice"`)
+}

@@ -162,6 +162,20 @@ test('last seen is said of those who are not there; a day ends at local midnight
   await tab.context().close();
 });
 
+test('a status does not inherit the duration of the last', async () => {
+  const tab = await open();
+  const published = await tab.evaluate(() => {
+    const [status, duration] = document.querySelector('presence-picker').shadowRoot.querySelectorAll('select');
+    for (const [select, value] of [[duration, 'PT30M'], [status, 'Busy'], [status, 'Offline']]) {
+      select.value = value;
+      select.dispatchEvent(new Event('change'));
+    }
+    return globalThis.published;
+  });
+  assert.deepEqual(published.map(({ duration }) => duration), ['PT30M', undefined]);
+  await tab.context().close();
+});
+
 test('an edited note keeps its end', async () => {
   const tab = await open();
   await tab.clock.setFixedTime('2026-03-28T12:00:00Z');

@@ -45,6 +45,7 @@ export class PresencePicker extends PresenceElement {
   static observedAttributes = ['expanded'];
   #own: Shown = unknown;
   #shown: Shown = unknown;
+  #chosen = '';
   #reads = 0;
   #sign = h('span');
   #until = h('div', part('until'));
@@ -128,6 +129,7 @@ export class PresencePicker extends PresenceElement {
     const { texts } = this;
     const chosen = own.forced ? own.availability : '';
     this.#own = own;
+    this.#chosen = chosen;
     this.#status.value = chosen;
     this.#paintAutomatic();
     for (const button of this.#buttons) button.ariaPressed = String(button.part.toggle('chosen', own !== unknown && button.value === chosen));
@@ -139,6 +141,8 @@ export class PresencePicker extends PresenceElement {
   }
 
   #choose(availability: Choice): void {
+    if (this.#chosen && availability !== this.#chosen) this.#duration.value = ''; // it belonged to the last status
+    this.#chosen = availability;
     this.#status.value = availability;
     this.#reads++; // discard any read in progress, which would return the previous choice
     void this.#publish(availability ? { source: 'preferred', availability, ...lasting(this.#duration.value, Date.now()) } : { source: 'preferred', clear: true });

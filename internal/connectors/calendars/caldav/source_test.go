@@ -88,6 +88,7 @@ func TestOnlyOwnCalendarsCountAndPartialAnswersChangeNothing(t *testing.T) {
 	r.AwaitProblem("ada", "partial: events that were skipped because they are not iCalendar data: 1")
 
 	for want, events := range map[string]string{
+		"can be read":    multistatusOf(data("BEGIN:VCALENDAR\r\n")),
 		"is incomplete":  multistatusOf(event(1, 2), `<d:response><d:href>/home/ada/own/</d:href><d:status>HTTP/1.1 507 Insufficient Storage</d:status></d:response>`),
 		"not understood": strings.TrimSuffix(multistatusOf(event(1, 2)), "</d:multistatus>"),
 		"may not read":   multistatusOf(event(1, 2), response("/home/ada/own/y.ics", "")),

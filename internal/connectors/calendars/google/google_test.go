@@ -279,6 +279,9 @@ func TestPeopleWhoSayThatTheyAreFree(t *testing.T) {
 		r := g.start(c, list)
 		r.AwaitCalendar("u0", "Focus 4..5")
 		r.AwaitProblem("u0", "partial: events that were skipped")
+		g.change(func() { g.events["u0@example.com"] = []object{unreadable} })
+		r.AwaitProblem("u0", calendars.ErrUnreadable.Error())
+		r.AwaitCalendar("u0", "Focus 4..5")
 	})
 }
 

@@ -267,6 +267,19 @@ func TestStatusesAndTimes(t *testing.T) {
 	r.AwaitCalendar("u1", "empty")
 }
 
+func TestCalendarWithoutAReadableEventChangesNothing(t *testing.T) {
+	inGraph(t, 1, func(_ *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
+		r.People <- list
+		r.AwaitCalendar("u0", "Meeting 0..1")
+		bad := g.item("busy", 22, 23)
+		bad["end"] = object{"dateTime": "soon"}
+		g.change(func() { g.mailboxes["u0@example.com"] = []object{bad} })
+		time.Sleep(10 * time.Minute)
+		r.AwaitProblem("u0", calendars.ErrUnreadable.Error())
+		r.AwaitCalendar("u0", "Meeting 0..1")
+	})
+}
+
 func TestErrorsOfSinglePeople(t *testing.T) {
 	inGraph(t, 60, func(t *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
 		r.People <- list
