@@ -17,6 +17,8 @@ test('a location follows the hours, and leave shows with its return', async ({ o
   await alice.button('Set working hours').click();
   await alice.button('Sat').click();
   await alice.button('Sun').click();
+  await alice.page.getByLabel('Until', { exact: true }).fill('09:00');
+  await expect(alice.page.locator('.periods')).toContainText('The end must differ from the start.');
   await alice.page.getByLabel('From').fill(inHours(1));
   await alice.page.getByLabel('Until', { exact: true }).fill(end);
   await alice.page.getByLabel('Usual location').selectOption('Remote');

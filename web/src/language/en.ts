@@ -149,7 +149,7 @@ export const en = {
   keepStatus: 'Keep with this page closed',
   statusKept: 'Others see this status until its end, even if you close this page.',
   statusNeedsPage: 'If you close this page and have no other device connected, you are shown as offline.',
-  offlineHides: 'This also hides leave and out of office, also from your calendar, your return and your usual location. Others still see your note, today’s work location and “Outside working hours”.',
+  offlineHides: 'This also hides your leave, time off, absences in your calendar, your return and your usual location. Others still see your note, any other work location and “Outside working hours”.',
   endHasPassed: 'the end must be in the future',
   endBeforeStart: 'the end must be after the start',
   workLocation: 'Work location',

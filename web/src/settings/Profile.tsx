@@ -45,9 +45,7 @@ export function Profile() {
           {status}
         </span>
       </div>
-      <p class="muted small">
-        {error ? failureText(error) : t(me.listed ? 'profileHint' : 'noProfile')}
-      </p>
+      <p class="muted small">{error ? failureText(error) : t(me.listed ? 'profileHint' : 'noProfile')}</p>
       {value && me.listed && (
         <>
           <Photo own={value.own.photo} provided={value.provided.photo} save={save} />
