@@ -3435,6 +3435,51 @@ func (x *Superseded) GetAttached() int64 {
 	return 0
 }
 
+// AccountChanged tells a gateway that something which a user has entered has changed, such as a favourite or a plan.
+type AccountChanged struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          *User                  `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccountChanged) Reset() {
+	*x = AccountChanged{}
+	mi := &file_node_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccountChanged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccountChanged) ProtoMessage() {}
+
+func (x *AccountChanged) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccountChanged.ProtoReflect.Descriptor instead.
+func (*AccountChanged) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *AccountChanged) GetUser() *User {
+	if x != nil {
+		return x.User
+	}
+	return nil
+}
+
 var File_node_proto protoreflect.FileDescriptor
 
 const file_node_proto_rawDesc = "" +
@@ -3722,7 +3767,9 @@ const file_node_proto_rawDesc = "" +
 	"Superseded\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x1a\n" +
-	"\battached\x18\x03 \x01(\x03R\battachedB\x13Z\x11rollcall/messagesb\x06proto3"
+	"\battached\x18\x03 \x01(\x03R\battached\"7\n" +
+	"\x0eAccountChanged\x12%\n" +
+	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04userB\x13Z\x11rollcall/messagesb\x06proto3"
 
 var (
 	file_node_proto_rawDescOnce sync.Once
@@ -3737,7 +3784,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_node_proto_goTypes = []any{
 	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
 	(*Status)(nil),              // 1: rollcall.v1.Status
@@ -3787,81 +3834,83 @@ var file_node_proto_goTypes = []any{
 	(*TicketUse)(nil),           // 45: rollcall.v1.TicketUse
 	(*TicketHolder)(nil),        // 46: rollcall.v1.TicketHolder
 	(*Superseded)(nil),          // 47: rollcall.v1.Superseded
-	nil,                         // 48: rollcall.v1.Adopt.LostGatewaysEntry
-	nil,                         // 49: rollcall.v1.Adopt.SilentGatewaysEntry
-	nil,                         // 50: rollcall.v1.Adopt.ReportedEntry
-	(*Element)(nil),             // 51: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 52: rollcall.v1.WriteStamp
-	(*Statement)(nil),           // 53: rollcall.v1.Statement
-	(*State)(nil),               // 54: rollcall.v1.State
-	(*User)(nil),                // 55: rollcall.v1.User
-	(*UserRun)(nil),             // 56: rollcall.v1.UserRun
-	(*Policy)(nil),              // 57: rollcall.v1.Policy
-	(*Ending)(nil),              // 58: rollcall.v1.Ending
+	(*AccountChanged)(nil),      // 48: rollcall.v1.AccountChanged
+	nil,                         // 49: rollcall.v1.Adopt.LostGatewaysEntry
+	nil,                         // 50: rollcall.v1.Adopt.SilentGatewaysEntry
+	nil,                         // 51: rollcall.v1.Adopt.ReportedEntry
+	(*Element)(nil),             // 52: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 53: rollcall.v1.WriteStamp
+	(*Statement)(nil),           // 54: rollcall.v1.Statement
+	(*State)(nil),               // 55: rollcall.v1.State
+	(*User)(nil),                // 56: rollcall.v1.User
+	(*UserRun)(nil),             // 57: rollcall.v1.UserRun
+	(*Policy)(nil),              // 58: rollcall.v1.Policy
+	(*Ending)(nil),              // 59: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
-	51, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	52, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	52, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
-	53, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
+	53, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	54, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
 	1,  // 4: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	54, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	51, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
-	55, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	55, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	52, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
+	56, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
 	1,  // 8: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	55, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	54, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	56, // 11: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	56, // 12: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	52, // 13: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	56, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	55, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	57, // 11: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	57, // 12: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	53, // 13: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 14: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	56, // 15: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	56, // 16: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	51, // 17: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	52, // 18: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	52, // 19: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	57, // 15: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	57, // 16: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	52, // 17: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	53, // 18: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	53, // 19: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 20: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	51, // 21: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	55, // 22: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	55, // 23: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	55, // 24: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	52, // 21: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	56, // 22: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	56, // 23: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	56, // 24: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
 	16, // 25: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	55, // 26: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	56, // 26: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
 	1,  // 27: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	56, // 28: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	57, // 29: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	52, // 30: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	57, // 28: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	58, // 29: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	53, // 30: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 31: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	57, // 32: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	55, // 33: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	58, // 32: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	56, // 33: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
 	24, // 34: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
 	23, // 35: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
 	24, // 36: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	51, // 37: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	54, // 38: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	52, // 37: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	55, // 38: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
 	33, // 39: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
 	14, // 40: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
-	48, // 41: rollcall.v1.Adopt.lost_gateways:type_name -> rollcall.v1.Adopt.LostGatewaysEntry
-	49, // 42: rollcall.v1.Adopt.silent_gateways:type_name -> rollcall.v1.Adopt.SilentGatewaysEntry
-	58, // 43: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
-	50, // 44: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
+	49, // 41: rollcall.v1.Adopt.lost_gateways:type_name -> rollcall.v1.Adopt.LostGatewaysEntry
+	50, // 42: rollcall.v1.Adopt.silent_gateways:type_name -> rollcall.v1.Adopt.SilentGatewaysEntry
+	59, // 43: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	51, // 44: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
 	1,  // 45: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	55, // 46: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	56, // 47: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	56, // 48: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	52, // 49: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	56, // 46: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	57, // 47: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	57, // 48: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	53, // 49: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
 	1,  // 50: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	55, // 51: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	55, // 52: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	56, // 51: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	56, // 52: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
 	3,  // 53: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	55, // 54: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	56, // 54: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
 	0,  // 55: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	55, // 56: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	56, // 56: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	56, // 57: rollcall.v1.AccountChanged.user:type_name -> rollcall.v1.User
+	58, // [58:58] is the sub-list for method output_type
+	58, // [58:58] is the sub-list for method input_type
+	58, // [58:58] is the sub-list for extension type_name
+	58, // [58:58] is the sub-list for extension extendee
+	0,  // [0:58] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3876,7 +3925,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -285,12 +285,13 @@ type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	Endpoint      string                 `protobuf:"bytes,2,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
-	Device        string                 `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`                                  // Desktop, Web, Mobile
-	Session       string                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                                // id of the session to resume
-	Ack           uint64                 `protobuf:"varint,5,opt,name=ack,proto3" json:"ack,omitempty"`                                       // last sequence received in that session
-	LazyAcks      bool                   `protobuf:"varint,6,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"`             // the client asks to acknowledge lazily
-	UnstoredList  bool                   `protobuf:"varint,7,opt,name=unstored_list,json=unstoredList,proto3" json:"unstored_list,omitempty"` // the client sends its watch list in every new session, so it need not be stored
-	Movable       bool                   `protobuf:"varint,8,opt,name=movable,proto3" json:"movable,omitempty"`                               // the client follows a going_away notice that comes instead of the welcome
+	Device        string                 `protobuf:"bytes,3,opt,name=device,proto3" json:"device,omitempty"`                                     // Desktop, Web, Mobile
+	Session       string                 `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`                                   // id of the session to resume
+	Ack           uint64                 `protobuf:"varint,5,opt,name=ack,proto3" json:"ack,omitempty"`                                          // last sequence received in that session
+	LazyAcks      bool                   `protobuf:"varint,6,opt,name=lazy_acks,json=lazyAcks,proto3" json:"lazy_acks,omitempty"`                // the client asks to acknowledge lazily
+	UnstoredList  bool                   `protobuf:"varint,7,opt,name=unstored_list,json=unstoredList,proto3" json:"unstored_list,omitempty"`    // the client sends its watch list in every new session, so it need not be stored
+	Movable       bool                   `protobuf:"varint,8,opt,name=movable,proto3" json:"movable,omitempty"`                                  // the client follows a going_away notice that comes instead of the welcome
+	ChangeNotices bool                   `protobuf:"varint,9,opt,name=change_notices,json=changeNotices,proto3" json:"change_notices,omitempty"` // the client wants Changed frames
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -377,6 +378,13 @@ func (x *Hello) GetUnstoredList() bool {
 func (x *Hello) GetMovable() bool {
 	if x != nil {
 		return x.Movable
+	}
+	return false
+}
+
+func (x *Hello) GetChangeNotices() bool {
+	if x != nil {
+		return x.ChangeNotices
 	}
 	return false
 }
@@ -871,6 +879,7 @@ type ServerFrame struct {
 	//	*ServerFrame_Notice
 	//	*ServerFrame_Group
 	//	*ServerFrame_Room
+	//	*ServerFrame_Changed
 	Frame         isServerFrame_Frame `protobuf_oneof:"frame"`
 	Time          uint64              `protobuf:"varint,8,opt,name=time,proto3" json:"time,omitempty"` // the cluster's time, Unix µs: in the welcome, and in answers once the client has sent a sent_at
 	unknownFields protoimpl.UnknownFields
@@ -993,6 +1002,15 @@ func (x *ServerFrame) GetRoom() *RoomView {
 	return nil
 }
 
+func (x *ServerFrame) GetChanged() *Changed {
+	if x != nil {
+		if x, ok := x.Frame.(*ServerFrame_Changed); ok {
+			return x.Changed
+		}
+	}
+	return nil
+}
+
 func (x *ServerFrame) GetTime() uint64 {
 	if x != nil {
 		return x.Time
@@ -1036,6 +1054,10 @@ type ServerFrame_Room struct {
 	Room *RoomView `protobuf:"bytes,9,opt,name=room,proto3,oneof"`
 }
 
+type ServerFrame_Changed struct {
+	Changed *Changed `protobuf:"bytes,10,opt,name=changed,proto3,oneof"`
+}
+
 func (*ServerFrame_Welcome) isServerFrame_Frame() {}
 
 func (*ServerFrame_Done) isServerFrame_Frame() {}
@@ -1051,6 +1073,8 @@ func (*ServerFrame_Notice) isServerFrame_Frame() {}
 func (*ServerFrame_Group) isServerFrame_Frame() {}
 
 func (*ServerFrame_Room) isServerFrame_Frame() {}
+
+func (*ServerFrame_Changed) isServerFrame_Frame() {}
 
 type Welcome struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -2017,6 +2041,51 @@ func (*Pong) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{19}
 }
 
+// Changed says what the client should read again.
+type Changed struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kinds         []string               `protobuf:"bytes,1,rep,name=kinds,proto3" json:"kinds,omitempty"` // directory, account
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Changed) Reset() {
+	*x = Changed{}
+	mi := &file_wire_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Changed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Changed) ProtoMessage() {}
+
+func (x *Changed) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Changed.ProtoReflect.Descriptor instead.
+func (*Changed) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Changed) GetKinds() []string {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
 // Notice warns the client that the connection is about to end.
 type Notice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2030,7 +2099,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2111,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2124,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Notice) GetCode() string {
@@ -2110,7 +2179,7 @@ const file_wire_proto_rawDesc = "" +
 	"leave_room\x18\f \x01(\v2\x16.rollcall.v1.LeaveRoomH\x00R\tleaveRoom\x12\x17\n" +
 	"\asent_at\x18\n" +
 	" \x01(\x04R\x06sentAtB\a\n" +
-	"\x05frame\"\xd9\x01\n" +
+	"\x05frame\"\x80\x02\n" +
 	"\x05Hello\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
@@ -2119,7 +2188,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x03ack\x18\x05 \x01(\x04R\x03ack\x12\x1b\n" +
 	"\tlazy_acks\x18\x06 \x01(\bR\blazyAcks\x12#\n" +
 	"\runstored_list\x18\a \x01(\bR\funstoredList\x12\x18\n" +
-	"\amovable\x18\b \x01(\bR\amovable\"\xfc\x04\n" +
+	"\amovable\x18\b \x01(\bR\amovable\x12%\n" +
+	"\x0echange_notices\x18\t \x01(\bR\rchangeNotices\"\xfc\x04\n" +
 	"\rSourcePublish\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -2158,7 +2228,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06asleep\x18\x02 \x01(\bR\x06asleep\"$\n" +
 	"\fTokenRefresh\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"\x05\n" +
-	"\x03Bye\"\xa5\x03\n" +
+	"\x03Bye\"\xd7\x03\n" +
 	"\vServerFrame\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +
 	"\awelcome\x18\x02 \x01(\v2\x14.rollcall.v1.WelcomeH\x00R\awelcome\x12'\n" +
@@ -2168,7 +2238,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x04pong\x18\x06 \x01(\v2\x11.rollcall.v1.PongH\x00R\x04pong\x12-\n" +
 	"\x06notice\x18\a \x01(\v2\x13.rollcall.v1.NoticeH\x00R\x06notice\x12/\n" +
 	"\x05group\x18\x82\x01 \x01(\v2\x16.rollcall.v1.GroupViewH\x00R\x05group\x12+\n" +
-	"\x04room\x18\t \x01(\v2\x15.rollcall.v1.RoomViewH\x00R\x04room\x12\x12\n" +
+	"\x04room\x18\t \x01(\v2\x15.rollcall.v1.RoomViewH\x00R\x04room\x120\n" +
+	"\achanged\x18\n" +
+	" \x01(\v2\x14.rollcall.v1.ChangedH\x00R\achanged\x12\x12\n" +
 	"\x04time\x18\b \x01(\x04R\x04timeB\a\n" +
 	"\x05frame\"\xa2\x03\n" +
 	"\aWelcome\x12\x1a\n" +
@@ -2280,7 +2352,9 @@ const file_wire_proto_rawDesc = "" +
 	"\x04left\x18\a \x03(\tR\x04left\x12/\n" +
 	"\x06typing\x18\b \x03(\v2\x17.rollcall.v1.RoomMemberR\x06typing\x12\x18\n" +
 	"\apartial\x18\t \x01(\bR\apartial\"\x06\n" +
-	"\x04Pong\"d\n" +
+	"\x04Pong\"\x1f\n" +
+	"\aChanged\x12\x14\n" +
+	"\x05kinds\x18\x01 \x03(\tR\x05kinds\"d\n" +
 	"\x06Notice\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x19\n" +
 	"\bafter_ms\x18\x02 \x01(\x03R\aafterMs\x12\x10\n" +
@@ -2299,7 +2373,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),   // 0: rollcall.v1.ClientFrame
 	(*Hello)(nil),         // 1: rollcall.v1.Hello
@@ -2321,19 +2395,20 @@ var file_wire_proto_goTypes = []any{
 	(*GroupMember)(nil),   // 17: rollcall.v1.GroupMember
 	(*RoomView)(nil),      // 18: rollcall.v1.RoomView
 	(*Pong)(nil),          // 19: rollcall.v1.Pong
-	(*Notice)(nil),        // 20: rollcall.v1.Notice
-	nil,                   // 21: rollcall.v1.Done.IdsEntry
-	nil,                   // 22: rollcall.v1.GroupView.CountsEntry
-	nil,                   // 23: rollcall.v1.GroupView.LocationsEntry
-	nil,                   // 24: rollcall.v1.GroupView.OnLeaveEntry
-	(*WatchGroup)(nil),    // 25: rollcall.v1.WatchGroup
-	(*UnwatchGroup)(nil),  // 26: rollcall.v1.UnwatchGroup
-	(*EnterRoom)(nil),     // 27: rollcall.v1.EnterRoom
-	(*LeaveRoom)(nil),     // 28: rollcall.v1.LeaveRoom
-	(*Note)(nil),          // 29: rollcall.v1.Note
-	(*Calendar)(nil),      // 30: rollcall.v1.Calendar
-	(*Call)(nil),          // 31: rollcall.v1.Call
-	(*RoomMember)(nil),    // 32: rollcall.v1.RoomMember
+	(*Changed)(nil),       // 20: rollcall.v1.Changed
+	(*Notice)(nil),        // 21: rollcall.v1.Notice
+	nil,                   // 22: rollcall.v1.Done.IdsEntry
+	nil,                   // 23: rollcall.v1.GroupView.CountsEntry
+	nil,                   // 24: rollcall.v1.GroupView.LocationsEntry
+	nil,                   // 25: rollcall.v1.GroupView.OnLeaveEntry
+	(*WatchGroup)(nil),    // 26: rollcall.v1.WatchGroup
+	(*UnwatchGroup)(nil),  // 27: rollcall.v1.UnwatchGroup
+	(*EnterRoom)(nil),     // 28: rollcall.v1.EnterRoom
+	(*LeaveRoom)(nil),     // 29: rollcall.v1.LeaveRoom
+	(*Note)(nil),          // 30: rollcall.v1.Note
+	(*Calendar)(nil),      // 31: rollcall.v1.Calendar
+	(*Call)(nil),          // 32: rollcall.v1.Call
+	(*RoomMember)(nil),    // 33: rollcall.v1.RoomMember
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: rollcall.v1.ClientFrame.hello:type_name -> rollcall.v1.Hello
@@ -2344,39 +2419,40 @@ var file_wire_proto_depIdxs = []int32{
 	6,  // 5: rollcall.v1.ClientFrame.activity:type_name -> rollcall.v1.Activity
 	7,  // 6: rollcall.v1.ClientFrame.token:type_name -> rollcall.v1.TokenRefresh
 	8,  // 7: rollcall.v1.ClientFrame.bye:type_name -> rollcall.v1.Bye
-	25, // 8: rollcall.v1.ClientFrame.watch_group:type_name -> rollcall.v1.WatchGroup
-	26, // 9: rollcall.v1.ClientFrame.unwatch_group:type_name -> rollcall.v1.UnwatchGroup
-	27, // 10: rollcall.v1.ClientFrame.enter_room:type_name -> rollcall.v1.EnterRoom
-	28, // 11: rollcall.v1.ClientFrame.leave_room:type_name -> rollcall.v1.LeaveRoom
-	29, // 12: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
-	30, // 13: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
-	31, // 14: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
+	26, // 8: rollcall.v1.ClientFrame.watch_group:type_name -> rollcall.v1.WatchGroup
+	27, // 9: rollcall.v1.ClientFrame.unwatch_group:type_name -> rollcall.v1.UnwatchGroup
+	28, // 10: rollcall.v1.ClientFrame.enter_room:type_name -> rollcall.v1.EnterRoom
+	29, // 11: rollcall.v1.ClientFrame.leave_room:type_name -> rollcall.v1.LeaveRoom
+	30, // 12: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
+	31, // 13: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
+	32, // 14: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
 	10, // 15: rollcall.v1.ServerFrame.welcome:type_name -> rollcall.v1.Welcome
 	11, // 16: rollcall.v1.ServerFrame.done:type_name -> rollcall.v1.Done
 	12, // 17: rollcall.v1.ServerFrame.error:type_name -> rollcall.v1.Failure
 	13, // 18: rollcall.v1.ServerFrame.batch:type_name -> rollcall.v1.Batch
 	19, // 19: rollcall.v1.ServerFrame.pong:type_name -> rollcall.v1.Pong
-	20, // 20: rollcall.v1.ServerFrame.notice:type_name -> rollcall.v1.Notice
+	21, // 20: rollcall.v1.ServerFrame.notice:type_name -> rollcall.v1.Notice
 	15, // 21: rollcall.v1.ServerFrame.group:type_name -> rollcall.v1.GroupView
 	18, // 22: rollcall.v1.ServerFrame.room:type_name -> rollcall.v1.RoomView
-	21, // 23: rollcall.v1.Done.ids:type_name -> rollcall.v1.Done.IdsEntry
-	14, // 24: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
-	29, // 25: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
-	12, // 26: rollcall.v1.GroupView.error:type_name -> rollcall.v1.Failure
-	22, // 27: rollcall.v1.GroupView.counts:type_name -> rollcall.v1.GroupView.CountsEntry
-	23, // 28: rollcall.v1.GroupView.locations:type_name -> rollcall.v1.GroupView.LocationsEntry
-	16, // 29: rollcall.v1.GroupView.order:type_name -> rollcall.v1.GroupOrder
-	17, // 30: rollcall.v1.GroupView.members:type_name -> rollcall.v1.GroupMember
-	24, // 31: rollcall.v1.GroupView.on_leave:type_name -> rollcall.v1.GroupView.OnLeaveEntry
-	14, // 32: rollcall.v1.GroupMember.presence:type_name -> rollcall.v1.PresenceItem
-	12, // 33: rollcall.v1.RoomView.error:type_name -> rollcall.v1.Failure
-	32, // 34: rollcall.v1.RoomView.members:type_name -> rollcall.v1.RoomMember
-	32, // 35: rollcall.v1.RoomView.typing:type_name -> rollcall.v1.RoomMember
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	20, // 23: rollcall.v1.ServerFrame.changed:type_name -> rollcall.v1.Changed
+	22, // 24: rollcall.v1.Done.ids:type_name -> rollcall.v1.Done.IdsEntry
+	14, // 25: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
+	30, // 26: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
+	12, // 27: rollcall.v1.GroupView.error:type_name -> rollcall.v1.Failure
+	23, // 28: rollcall.v1.GroupView.counts:type_name -> rollcall.v1.GroupView.CountsEntry
+	24, // 29: rollcall.v1.GroupView.locations:type_name -> rollcall.v1.GroupView.LocationsEntry
+	16, // 30: rollcall.v1.GroupView.order:type_name -> rollcall.v1.GroupOrder
+	17, // 31: rollcall.v1.GroupView.members:type_name -> rollcall.v1.GroupMember
+	25, // 32: rollcall.v1.GroupView.on_leave:type_name -> rollcall.v1.GroupView.OnLeaveEntry
+	14, // 33: rollcall.v1.GroupMember.presence:type_name -> rollcall.v1.PresenceItem
+	12, // 34: rollcall.v1.RoomView.error:type_name -> rollcall.v1.Failure
+	33, // 35: rollcall.v1.RoomView.members:type_name -> rollcall.v1.RoomMember
+	33, // 36: rollcall.v1.RoomView.typing:type_name -> rollcall.v1.RoomMember
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -2411,6 +2487,7 @@ func file_wire_proto_init() {
 		(*ServerFrame_Notice)(nil),
 		(*ServerFrame_Group)(nil),
 		(*ServerFrame_Room)(nil),
+		(*ServerFrame_Changed)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2418,7 +2495,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -28,6 +28,7 @@ type API struct {
 	mux     *http.ServeMux
 	closes  closes
 	tickets *ticketOffice
+	notices *changeNotices
 
 	began      time.Time
 	clockAhead time.Duration // how far front.Now was then ahead of time.Now; 0 unless the node was given a clock of its own
@@ -53,6 +54,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.tickets = newTicketOffice(f.Actors.Cluster(), f.Now)
 	f.Actors.ServeTickets(a.tickets.Serve)
 	f.Actors.UseDirectory(f.Directory.Of)
+	a.notices = newChangeNotices(f)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
 		MaxMessage: maxTokenMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,
@@ -199,6 +201,7 @@ func (a *API) Close() {
 	a.cancel()
 	a.Dismiss()
 	a.live.Wait()
+	a.notices.pacer.Wait()
 }
 
 // Panics returns the number of socket callbacks that have panicked. Each is a bug.

@@ -8,17 +8,22 @@ import (
 	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/clusterdata"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
-// serveFavourites lists the caller's favourites. It leaves out deactivated people, who return if they are reactivated.
-// A grant must allow the caller to learn that.
+// serveFavourites lists the caller's favourites. It leaves out deactivated and erased people, until the directory lists
+// them again. A grant must allow the caller to learn that.
 func (a *meRoutes) serveFavourites(w http.ResponseWriter, r *http.Request) {
 	a.serveUserList(w, r, func(ctx context.Context, id *auth.Identity) ([]presence.UserID, error) {
 		all, err := a.front.Actors.Favourites(ctx, id.User)
 		people := a.front.Directory.Of(id.Tenant)
-		return slices.DeleteFunc(all, func(u presence.UserID) bool { return people.Gone(u) && id.Sees(u) }), err
+		erased := func(u presence.UserID) bool {
+			_, listed := people.Person(u)
+			return !listed && people.Enabled() && u.Tenant == id.Tenant && clusterdata.Of(a.front.Actors).Table.ErasedAt(u) != 0
+		}
+		return slices.DeleteFunc(all, func(u presence.UserID) bool { return (people.Gone(u) || erased(u)) && id.Sees(u) }), err
 	})
 }
 

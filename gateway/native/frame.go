@@ -43,6 +43,7 @@ type frame struct {
 	LazyAcks bool     `json:"lazyAcks"`
 	Unstored bool     `json:"unstoredList"`
 	Movable  bool     `json:"movable"`
+	Notices  bool     `json:"changeNotices"`
 	Seq      uint64   `json:"seq"`
 	Add      []string `json:"add"`
 	Remove   []string `json:"remove"`
@@ -65,7 +66,7 @@ func (f *frame) Fields() []string {
 	case typePublish:
 		return append(f.Source.Fields(), "type", "id", "sentAt")
 	case typeHello:
-		own = "token endpoint device session ack lazyAcks unstoredList movable"
+		own = "token endpoint device session ack lazyAcks unstoredList movable changeNotices"
 	case typeWatch:
 		own = "add remove replace"
 	case typeUnwatch:
@@ -171,6 +172,7 @@ type codec interface {
 	done(b []byte, id, now uint64, a *actors.Answer, r remarks) []byte
 	failure(b []byte, id, now uint64, e *messages.Error, users ...string) []byte
 	notice(b []byte, n notice) []byte
+	changed(b []byte, kinds []string) []byte
 	pong(b []byte) []byte
 	member(p *messages.PersonJSON, s *presence.State) []byte // encodes one member, for inclusion in a group frame
 	group(b []byte, f *actors.GroupFrame) []byte

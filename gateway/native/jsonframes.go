@@ -121,6 +121,12 @@ func (jsonCodec) failure(b []byte, id, now uint64, e *messages.Error, users ...s
 
 func (jsonCodec) notice(b []byte, n notice) []byte { return appendTyped(b, "notice", n) }
 
+func (jsonCodec) changed(b []byte, kinds []string) []byte {
+	return appendTyped(b, "changed", struct {
+		Kinds []string `json:"kinds"`
+	}{kinds})
+}
+
 func (jsonCodec) pong(b []byte) []byte { return append(b, `{"type":"pong"}`...) }
 
 // appendTyped appends v as a JSON object with a leading "type" member. v must be a struct that encodes to at least one

@@ -31,6 +31,7 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 		f.Type, f.Token, f.Endpoint = typeHello, x.Hello.GetToken(), x.Hello.GetEndpoint()
 		f.Device, f.Session, f.Ack = x.Hello.GetDevice(), x.Hello.GetSession(), x.Hello.GetAck()
 		f.LazyAcks, f.Unstored, f.Movable = x.Hello.GetLazyAcks(), x.Hello.GetUnstoredList(), x.Hello.GetMovable()
+		f.Notices = x.Hello.GetChangeNotices()
 	case *messages.ClientFrame_Publish:
 		f.Type, f.Source = typePublish, source(x.Publish)
 	case *messages.ClientFrame_Watch:
@@ -138,6 +139,10 @@ func (protoCodec) notice(b []byte, n notice) []byte {
 	return appendFrame(b, &messages.ServerFrame{Frame: &messages.ServerFrame_Notice{Notice: &messages.Notice{
 		Code: n.Code, AfterMs: n.AfterMS, Url: n.URL, DelayMs: n.DelayMS,
 	}}})
+}
+
+func (protoCodec) changed(b []byte, kinds []string) []byte {
+	return appendFrame(b, &messages.ServerFrame{Frame: &messages.ServerFrame_Changed{Changed: &messages.Changed{Kinds: kinds}}})
 }
 
 var protoPong = encoded(&messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})

@@ -42,14 +42,15 @@ type stream struct {
 	meter usage.Meter
 
 	// These fields are used only by the goroutine that reads the socket.
-	limits  frameLimits
-	link    *actors.Link        // nil until the hello has been accepted
-	groups  *actors.GroupViewer // nil until the client watches a group
-	rooms   *actors.RoomVisitor // nil until the client enters a room
-	opened  int64               // cluster time just before the handshake was answered, in Unix ms
-	tenant  string              // the value of front.TenantHeader in the handshake
-	placed  bool                // the path of the handshake had a place
-	greeted func()              // returned by API.awaitTurn; nil after the hello
+	limits   frameLimits
+	link     *actors.Link        // nil until the hello has been accepted
+	groups   *actors.GroupViewer // nil until the client watches a group
+	rooms    *actors.RoomVisitor // nil until the client enters a room
+	follower *follower           // nil unless the hello has asked for notices of changes
+	opened   int64               // cluster time just before the handshake was answered, in Unix ms
+	tenant   string              // the value of front.TenantHeader in the handshake
+	placed   bool                // the path of the handshake had a place
+	greeted  func()              // returned by API.awaitTurn; nil after the hello
 
 	key      actors.EndpointKey // set before the connection is attached to the endpoint
 	device   presence.Device
@@ -111,6 +112,9 @@ func (s *stream) onEnd(why error) {
 		s.lease.end()
 		if s.groups != nil {
 			s.groups.Close()
+		}
+		if s.follower != nil {
+			s.api.notices.pacer.Remove(s.key.User, s.follower)
 		}
 		if s.rooms != nil {
 			s.closeRooms(why)
@@ -375,6 +379,9 @@ func (s *stream) attach(f *frame) error {
 	if s.api.endIfRevoked(s) {
 		return auth.ErrRevoked
 	}
+	if f.Notices {
+		s.followChanges()
+	}
 	link, err := s.api.front.Attach(ctx, actors.Attach{
 		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, LazyAcks: f.LazyAcks, Conn: s, Grant: id.Grant,
 		Opened: time.UnixMilli(s.opened), CountList: true, UnstoredList: f.Unstored,
@@ -457,6 +464,9 @@ func (s *stream) refresh(f *frame) error {
 	s.lease.live(id)
 	if s.link.SetGrant(id.Grant); s.groups != nil {
 		s.restrictGroups(id)
+	}
+	if s.follower != nil { // the new token may read more or less
+		s.follower.Visit(false)
 	}
 	s.api.endIfRevoked(s)
 	s.done(f.ID)

@@ -13,7 +13,7 @@ import (
 const (
 	enoughMatches = 100 // with this many exact matches, a search looks for no others
 	minPart       = 3   // letters from which a word is found inside another
-	minTypo       = 4   // letters from which a word may have a typo
+	minTypo       = 3   // letters from which a word may have a typo
 	minNumber     = 2   // digits from which a text is searched as a phone number
 	fullNumber    = 6   // digits from which a phone number is more than an extension
 
@@ -68,9 +68,10 @@ type looseSearch struct {
 }
 
 type looseWord struct {
-	text  string // what an entry's words must contain
-	typo  bool   // or one of them begins nearly as text does
-	pairs signature
+	text    string // what an entry's words must contain
+	typo    bool   // or one of them begins nearly as text does
+	doubled string // or begins with this: a short word with its middle letter twice, as Anna for Ana
+	pairs   signature
 }
 
 // newLooseSearch takes a text that ParseSearch accepts.
@@ -88,6 +89,9 @@ func newLooseSearch(text string, typos bool) *looseSearch {
 			w, letters := &words[i], utf8.RuneCountInString(prefix)-1
 			if w.text = prefix; letters >= minPart {
 				w.text = prefix[1:]
+			}
+			if r := []rune(prefix); letters == minTypo && unicode.IsLetter(r[2]) {
+				w.doubled = string(slices.Insert(r, 2, r[2]))
 			}
 			w.typo, w.pairs = typos && letters >= minTypo && !strings.ContainsFunc(prefix, unicode.IsDigit), pairsOf(w.text)
 		}
@@ -150,7 +154,7 @@ func (l *looseSearch) matches(e *entry, budget *Budget) bool {
 // in reports whether the result of searchText has w.
 func (w *looseWord) in(words string, budget *Budget) bool {
 	budget.Spend(textSteps + len(words))
-	if found := strings.Contains(words, w.text); found || !w.typo {
+	if found := strings.Contains(words, w.text) || w.doubled != "" && strings.Contains(words, w.doubled); found || !w.typo {
 		return found
 	}
 	for i := range len(words) {

@@ -129,18 +129,25 @@ const failurePage = `<!doctype html>
 <link rel="stylesheet" href="../assets/style.css">
 <main class="notice">
 <h1>%[4]s</h1>
-<p><a href="%[1]s">%[5]s</a>. %[6]s</p>
+<p>%[6]s</p>
 <p><code lang="en">%[2]s</code></p>
+<p><a href="%[1]s">%[5]s</a></p>
 </main>
 </html>
 `
 
 // failureWords returns the language and the texts of failurePage for the browser of a request.
-func failureWords(r *http.Request) []any {
-	if strings.HasPrefix(r.Header.Get("Accept-Language"), "de") {
-		return []any{"de", "Anmeldung fehlgeschlagen", "Noch einmal versuchen", "Falls es wieder nicht klappt, senden Sie dies an Ihre Administration:"}
+func failureWords(r *http.Request, e *messages.Error) []any {
+	german, lockedOut := strings.HasPrefix(r.Header.Get("Accept-Language"), "de"), errors.Is(e, errRefused)
+	switch {
+	case lockedOut && german:
+		return []any{"de", "Ihr Zugang wurde beendet", "Zur Anmeldung", "Nur die Administration kann Sie wieder zulassen. Falls Sie das nicht erwartet haben, senden Sie ihr dies:"}
+	case lockedOut:
+		return []any{"en", "Your access has ended", "Back to sign-in", "Only your administrator can let you in again. If you did not expect this, send them this:"}
+	case german:
+		return []any{"de", "Anmeldung fehlgeschlagen", "Noch einmal versuchen", "Falls es weiterhin nicht klappt, senden Sie dies an Ihre Administration:"}
 	}
-	return []any{"en", "Sign-in failed", "Try again", "If it fails again, send this to your administrator:"}
+	return []any{"en", "Sign-in failed", "Try again", "If it keeps failing, send this to your administrator:"}
 }
 
 // showFailure logs why a sign-in has failed, and shows the same text to the user.
@@ -153,5 +160,5 @@ func (s *Service) showFailure(w http.ResponseWriter, r *http.Request, view strin
 	h.Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(statusOf(e))
 	again := s.config.URL + "/session/sign-in?" + url.Values{"return": {view}}.Encode()
-	_, _ = fmt.Fprintf(w, failurePage, append([]any{html.EscapeString(again), html.EscapeString(e.Text)}, failureWords(r)...)...) // an error means that the client has disconnected
+	_, _ = fmt.Fprintf(w, failurePage, append([]any{html.EscapeString(again), html.EscapeString(e.Text)}, failureWords(r, e)...)...) // an error means that the client has disconnected
 }

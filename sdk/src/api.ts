@@ -70,6 +70,7 @@ export interface Settings {
 }
 
 interface RequestOptions {
+  cache?: 'no-store';
   body?: object;
   signal?: AbortSignal;
   /**
@@ -281,8 +282,8 @@ export class Api extends Raw {
   }
 
   /** Sends a GET for a path of the node, with the token and the retries of the other methods. */
-  get(path: string, signal?: AbortSignal): Promise<Response> {
-    return this.#request('GET', path, { signal });
+  get(path: string, signal?: AbortSignal, cache?: 'no-store'): Promise<Response> {
+    return this.#request('GET', path, { signal, cache });
   }
 
   async #refuseTokens(user: User, action: string): Promise<void> {
@@ -351,7 +352,7 @@ export class Api extends Raw {
   }
 
   // Makes one attempt of a request. `send` is set only for a write.
-  async #once(method: string, path: string, { body, signal, stream }: RequestOptions, send?: Send<Response>): Promise<Answer> {
+  async #once(method: string, path: string, { body, signal, stream, cache }: RequestOptions, send?: Send<Response>): Promise<Answer> {
     const headers: Record<string, string> = { Authorization: `Bearer ${await (send ? this.#tokens.forWrite() : this.#tokens.own())}` };
     if (this.#tenant) headers['Rollcall-Tenant'] = this.#tenant;
     const dated = send && (await this.#knowsTime(headers));
@@ -359,7 +360,7 @@ export class Api extends Raw {
     let server = '';
     const request = async (): Promise<Response> => {
       if (dated) headers['Rollcall-Sent-At'] = String(this.#clock.next());
-      const answer = await this.#http.send(path, { method, headers, body: body && wireJSON(body), signal, stream, write: !!send });
+      const answer = await this.#http.send(path, { method, headers, body: body && wireJSON(body), signal, stream, write: !!send, ...(cache && { cache }) });
       if (answer.refusal) throw this.#tokens.explain(answer.refusal);
       server = answer.server;
       return answer.response;

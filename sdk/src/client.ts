@@ -10,7 +10,7 @@ import { Http } from './http.js';
 import { Hub, type Memory, type News } from './hub.js';
 import { Ids } from './ids.js';
 import { Lingering } from './lingering.js';
-import type { DeviceKind, Done, Failure, GroupFrame, GroupRequest, Presence, Source } from './protocol.js';
+import type { Changed, DeviceKind, Done, Failure, GroupFrame, GroupRequest, Presence, Source } from './protocol.js';
 import { Raw } from './raw.js';
 import { TIMEOUT } from './requests.js';
 import type { RoomNews, Wish } from './roomshare.js';
@@ -19,7 +19,7 @@ import type { State } from './state.js';
 import { Tabs } from './tabs.js';
 import { Timers } from './timers.js';
 import { Tokens } from './tokens.js';
-import { badId, parseUser, spelled, type User } from './users.js';
+import { badId, isId, parseUser, spelled, type User } from './users.js';
 import { Wishes } from './wishes.js';
 
 export interface ClientOptions extends ApiOptions {
@@ -40,6 +40,8 @@ export interface ClientOptions extends ApiOptions {
    * security policy.
    */
   stay?: boolean;
+  /** Turns on the event `changed`. The client then also watches its own user. */
+  changeNotices?: boolean;
   /** A WebSocket class to use instead of the runtime's own, such as that of the package `ws`. */
   WebSocket?: unknown;
 }
@@ -49,6 +51,7 @@ interface Events {
   error: PresenceError;
   presence: Presence;
   stale: undefined;
+  changed: Changed;
   /** For `@rollcall/sdk/groups`. Undefined if another tab has taken over the connection. */
   group: GroupFrame | undefined;
   /** The same for `@rollcall/sdk/rooms`. */
@@ -95,9 +98,10 @@ export class Client extends Raw {
   #asked = new Map<number, Asked>();
   #lastId = 0;
   #wishes = new Wishes((wishes, unseen) => this.#tabs?.send({ do: 'rooms', wishes, unseen }));
-  #listeners: { [E in keyof Events]: Set<(event: Events[E]) => void> } = { state: new Set(), error: new Set(), presence: new Set(), stale: new Set(), group: new Set(), room: new Set() };
+  #listeners: { [E in keyof Events]: Set<(event: Events[E]) => void> } = { state: new Set(), error: new Set(), presence: new Set(), stale: new Set(), changed: new Set(), group: new Set(), room: new Set() };
   #ends: (() => void)[] = [];
   #welcomed = false;
+  #following = false; // no notice of a change was missed since the event `changed` last named everything
   #warned = new Set<string>(); // error codes that were already written to the console
   #joinedAt?: number;
   #timers = new Timers<'join' | 'token'>();
@@ -237,7 +241,8 @@ export class Client extends Raw {
 
   /**
    * Adds a listener and returns a function that removes it. The events are `state`, `error` (an error that belongs to
-   * no request), `presence` (of any watched user) and `stale` (the `stale` flag has changed for some users).
+   * no request), `presence` (of any watched user) and `stale` (the `stale` flag has changed for some users). With
+   * `changeNotices`, `changed` names what to read again; each new connection counts as a change of everything.
    */
   on<E extends keyof Events>(event: E, listener: (event: Events[E]) => void): () => void {
     this.#listeners[event].add(listener);
@@ -306,11 +311,12 @@ export class Client extends Raw {
   // before it has sent anything else.
   #meetTabs(began: number): void {
     const { endpoint, device = usualDevice(), present = inPage } = this.#o;
+    const changeNotices = this.#o.changeNotices || undefined;
     const owner = this.#shares ? this.#tokens.identity : undefined;
     const provisional = this.#shares && !owner;
-    const { id, another, shared } = endpointOf(endpoint, this.#server, owner, [present, device, this.#tokens.rights]);
+    const { id, another, shared } = endpointOf(endpoint, this.#server, owner, [present, device, this.#tokens.rights, ...(changeNotices ? ['notices'] : [])]);
     const options = {
-      servers: this.#servers, tokens: this.#tokens, clock: this.#clock, endpoint: id, another, device, absent: this.#o.present === false,
+      servers: this.#servers, tokens: this.#tokens, clock: this.#clock, endpoint: id, another, device, absent: this.#o.present === false, changeNotices,
       WebSocket: (this.#o.WebSocket ?? globalThis.WebSocket) as typeof WebSocket,
     };
     const lead = (tell: (news: News) => void) => new Hub({ ...options, takesOver: this.#heardHub }, this.#memory, (news) => {
@@ -430,6 +436,7 @@ export class Client extends Raw {
     switch (news.tell) {
       case 'start': // a new hub has started and needs this tab's whole state
         this.#markStale();
+        this.#following = false;
         this.#tabs?.send({ do: 'want', add: this.#ids.all, remove: [] });
         this.#tellHidden();
         if (this.#tokenDue || (this.#tokens.claims.sees && !this.#tabs?.leads)) void this.#passToken();
@@ -443,6 +450,9 @@ export class Client extends Raw {
         break;
       case 'group':
         this.#emit('group', news.frame);
+        break;
+      case 'changed':
+        news.kinds.forEach((kind) => this.#emit('changed', kind));
         break;
       case 'signOut':
         void this.#signOutGroup();
@@ -504,6 +514,8 @@ export class Client extends Raw {
     if (this.#state.status === 'ended') return;
     const lasting = state.status === 'ended' || !this.#welcomed || (state.status === 'waiting' && tokenTrouble(this.#state.error));
     this.#state = state;
+    const watchesSelf = state.status === 'connected' && !this.#welcomed && this.#o.changeNotices && isId(state.user!); // an application has no account
+    if (watchesSelf) this.watch(state.user, () => {});
     this.#welcomed ||= state.status === 'connected';
     if (state.status === 'connected') this.#servers.use(state.server!);
     if (state.status === 'connected') this.#want(this.#ids.online(state.tenant ?? this.#tokens.claims.tid));
@@ -515,6 +527,13 @@ export class Client extends Raw {
     const leadersToken = this.#tabs && !this.#tabs.leads && state.error?.code.includes('token');
     if (state.error && lasting && !leadersToken) void this.#warn(state.error);
     this.#emit('state', state);
+    this.#followChanges(state.status === 'connected');
+  }
+
+  #followChanges(connected: boolean): void {
+    const missed = connected && !this.#following && this.#o.changeNotices;
+    this.#following = connected;
+    if (missed) this.#hear({ tell: 'changed', kinds: ['directory', 'account'] });
   }
 
   #report(error: PresenceError): void {

@@ -111,10 +111,10 @@ export class Directory extends Raw {
     return orUndefined(this.#json(`/v1/people/${encodeURIComponent(user)}`));
   }
 
-  /** Returns a person's photo, or undefined. Browsers cache it. */
-  async photo({ user, photo }: Pick<Person, 'user' | 'photo'>): Promise<Blob | undefined> {
+  /** Returns a person's photo, or undefined. Browsers keep it in their cache, unless `cache` forbids that. */
+  async photo({ user, photo }: Pick<Person, 'user' | 'photo'>, { cache }: { cache?: 'no-store' } = {}): Promise<Blob | undefined> {
     if (!photo) return undefined;
-    return (await orUndefined(this.#api.get(`/v1/people/${encodeURIComponent(user)}/photo?${query({ v: photo })}`)))?.blob();
+    return (await orUndefined(this.#api.get(`/v1/people/${encodeURIComponent(user)}/photo?${query({ v: photo })}`, undefined, cache)))?.blob();
   }
 
   groups({ signal, ...search }: Search = {}): Promise<Page<Group>> {

@@ -16,6 +16,7 @@ export interface Call {
   headers: Record<string, string>;
   body?: string;
   signal?: AbortSignal;
+  cache?: 'no-store';
   /** The request changes something, so it is not repeated at another address. */
   write?: boolean;
   /** The answer's body does not end. Read it with `lines`. */

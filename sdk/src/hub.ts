@@ -5,7 +5,7 @@ import type { Clock } from './clock.js';
 import { withStale, type WatchedPresence } from './stale.js';
 import { errorOf, PresenceError, tokenTrouble } from './errors.js';
 import { GroupShare } from './groupshare.js';
-import type { Device, DeviceKind, Done, Failure, GroupFrame, GroupRequest, Presence, Source } from './protocol.js';
+import type { Changed, Device, DeviceKind, Done, Failure, GroupFrame, GroupRequest, Presence, Source } from './protocol.js';
 import { RoomShare, type RoomNews, type Wish } from './roomshare.js';
 import type { Servers } from './servers.js';
 import type { State } from './state.js';
@@ -36,6 +36,7 @@ export type News = { tab?: string } & (
   | { tell: 'items'; items: WatchedPresence[] }
   | { tell: 'group'; frame: GroupFrame }
   | { tell: 'room'; news: RoomNews }
+  | { tell: 'changed'; kinds: Changed[] }
   | { tell: 'state'; state: State }
   | { tell: 'answer'; id: number; done?: Done; error?: Failure }
   | { tell: 'token'; token: string }
@@ -61,6 +62,7 @@ export interface HubOptions {
   device: DeviceKind;
   /** The app does not want this connection to show the user. */
   absent?: boolean;
+  changeNotices?: true;
   WebSocket: typeof WebSocket;
 }
 
@@ -259,6 +261,7 @@ export class Hub {
       endpoint: name(endpoint),
       another: another && (() => name(another())),
       servers: options.servers.copy(),
+      changeNotices: i ? undefined : options.changeNotices,
       idle: () => Math.max(0, Date.now() - this.#memory.usedAt),
       unseen: () => options.device === 'Mobile' || [...this.#tabs.values()].every(({ hidden }) => hidden),
       on: {
@@ -273,6 +276,7 @@ export class Hub {
         items: (items) => this.#arrived(items),
         group: (shared) => this.#groups.spread(shared, (tab, frame) => this.#tell({ tell: 'group', tab, frame })),
         room: (frame) => this.#rooms.receive(frame),
+        changed: (kinds) => this.#tell({ tell: 'changed', kinds }),
         renewed: () => i || this.#rooms.retry(),
         listed: () => this.#forget(),
         refused: (users, err) => this.#refused(place, users, err),

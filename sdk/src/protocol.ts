@@ -242,7 +242,7 @@ export interface RoomFrame {
 // Frames sent by a client. `sentAt` is the cluster's time at which a write was sent, in Unix microseconds.
 
 export type ClientFrame =
-  | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean; unstoredList?: boolean; movable?: boolean }
+  | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean; unstoredList?: boolean; movable?: boolean; changeNotices?: boolean }
   | ({ type: 'publish'; id?: number; sentAt?: number } & Source)
   | { type: 'watch'; id?: number; sentAt?: number; add?: string[]; remove?: string[]; replace?: boolean }
   | { type: 'unwatch'; id?: number; sentAt?: number; users: string[] }
@@ -308,7 +308,13 @@ export type Notice =
   | { type: 'notice'; code: 'token_expiring'; afterMs: number }
   | { type: 'notice'; code: 'going_away'; afterMs: number; url?: string; delayMs?: number };
 
-export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number; time?: number } & Failure) | Notice | GroupFrame | RoomFrame | { type: 'pong' };
+/**
+ * What an app may have to read again. `directory` is the people, the groups and the company. `account` is what the user has
+ * entered: favourites, blocks, settings, working hours, plans, leave, and the chosen status, note and location.
+ */
+export type Changed = 'directory' | 'account';
+
+export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number; time?: number } & Failure) | Notice | GroupFrame | RoomFrame | { type: 'changed'; kinds: Changed[] } | { type: 'pong' };
 
 /** The error codes that a node returns. docs/limits.md explains them. */
 export const nodeErrors = [

@@ -9,7 +9,7 @@
 import { onWire } from './calendar.js';
 import type { Clock } from './clock.js';
 import { errorOf, otherUser, PresenceError, refusesToken } from './errors.js';
-import { closeCodes, nodeErrors, type ClientFrame, type Device, type DeviceKind, type Done, type GroupFrame, type GroupRequest, type Presence, type RoomFrame, type RoomRequest, type ServerFrame, type Source, type Welcome } from './protocol.js';
+import { closeCodes, nodeErrors, type Changed, type ClientFrame, type Device, type DeviceKind, type Done, type GroupFrame, type GroupRequest, type Presence, type RoomFrame, type RoomRequest, type ServerFrame, type Source, type Welcome } from './protocol.js';
 import { wireJSON } from './json.js';
 import { Liveness } from './liveness.js';
 import { Place } from './place.js';
@@ -44,6 +44,7 @@ export interface StreamOptions {
   /** The tabs may have states from an earlier connection. */
   takesOver?: boolean;
   device: DeviceKind;
+  changeNotices?: true;
   WebSocket: typeof WebSocket;
   /** Returns the ms since the user last used this device. */
   idle: () => number;
@@ -54,6 +55,7 @@ export interface StreamOptions {
     items(items: Presence[]): void;
     group(frame: GroupFrame): void;
     room(frame: RoomFrame): void;
+    changed(kinds: Changed[]): void;
     /** Called when the node has accepted a new token on the open connection. */
     renewed(): void;
     /** Called when the node has accepted a change of the watch list. */
@@ -244,12 +246,12 @@ export class Stream {
 
   #hello(token: string): void {
     this.#probe.opened();
-    const { endpoint, device } = this.#o;
+    const { endpoint, device, changeNotices } = this.#o;
     const session = this.#session || (this.#o.takesOver && ENDED);
     const resume = session ? { session, ack: this.#receiver.seq } : {};
     this.#token = token;
     this.#expiring = false;
-    this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, unstoredList: true, movable: this.#place.asks, ...resume });
+    this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, unstoredList: true, movable: this.#place.asks, changeNotices, ...resume });
   }
 
   // Continues the attempt after a change of its place. The app sees no change of state.
@@ -308,6 +310,9 @@ export class Stream {
         break;
       case 'room':
         this.#o.on.room(frame);
+        break;
+      case 'changed':
+        this.#o.on.changed(frame.kinds);
         break;
       case 'done':
         this.#requests.done(frame);

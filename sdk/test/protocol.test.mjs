@@ -91,12 +91,13 @@ async function play() {
   const wire = new Wire(node.url);
   await wire.opened;
   const token = await node.token('--user', 'alice');
-  wire.send({ type: 'hello', token: endingIn(token, -28, key.privateKey), endpoint: 'types', device: 'Web', session: 'gone', ack: 1, lazyAcks: true, unstoredList: true, movable: true });
+  wire.send({ type: 'hello', token: endingIn(token, -28, key.privateKey), endpoint: 'types', device: 'Web', session: 'gone', ack: 1, lazyAcks: true, unstoredList: true, movable: true, changeNotices: true });
   const { time } = await wire.frame((f) => f.type === 'welcome');
   assert.equal((await wire.ask({ type: 'watch', add: [ids.carol], sentAt: time })).type, 'done');
   for (const source of sources) assert.equal((await wire.ask({ type: 'publish', ...source })).type, 'done', JSON.stringify(source));
   await wire.ask({ type: 'watch', add: [ids.alice, ids.dave], remove: [ids.carol], replace: true });
   const { seq } = await wire.frame((f) => f.type === 'batch' && f.items.some((item) => item.note));
+  await wire.frame((f) => f.type === 'changed');
   wire.send({ type: 'ack', seq });
   wire.send({ type: 'ping' });
   assert.deepEqual((await wire.ask({ type: 'watch', add: [ids.bob, 'no one'] })).users, ['no one']);

@@ -46,13 +46,13 @@ export function ChooseAccount({ config: { accounts, adminUrl } }: { config: Conf
   );
 }
 
-export function Unreachable({ title, detail }: { title: string; detail: string }) {
+export function Unreachable({ title, advice, detail }: { title: string; advice: string; detail?: string }) {
   return (
     <main class="notice">
       <Logo />
       <h1>{title}</h1>
-      <p class="muted">{t('keepsTrying')}</p>
-      <p class="muted small" lang="en">{detail}</p>
+      <p class="muted">{advice}</p>
+      {detail && <p class="muted small" lang="en">{detail}</p>}
     </main>
   );
 }

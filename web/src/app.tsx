@@ -11,6 +11,7 @@ import { reasonOf, t } from './language/index.js';
 import { followIdleness } from './me/idle.js';
 import { route, pageAs } from './route.js';
 import { keepCompany, loadConfig, openSession, SessionError, type Config } from './session.js';
+import { keepFocus } from './ui/focus.js';
 import { trouble, whileSaving } from './ui/Notices.js';
 import { Viewer, ViewerContext } from './viewer.js';
 import { ChooseAccount, SignIn, Unreachable } from './Welcome.js';
@@ -35,7 +36,7 @@ async function openHome(config: Config, login?: string): Promise<void> {
   const token = () => session.token();
   await token();
   const me = await new Directory({ server, token }).me();
-  const client = new PageClient({ server, stay: true, token });
+  const client = new PageClient({ server, stay: true, changeNotices: true, token });
   const connection = new Connection(client);
   const viewer = new Viewer(connection, me, config.accounts, async () => {
     await client.signOut();
@@ -77,7 +78,7 @@ async function start(): Promise<void> {
 function keepStarting(): void {
   start().catch((err: Error) => {
     if (err instanceof SessionError && err.code !== 'unavailable') return show(<SignIn reason={err.code} />);
-    show(<Unreachable title={t('unreachable')} detail={err.message} />);
+    show(<Unreachable title={t('unreachable')} advice={t('keepsTrying')} detail={err instanceof SessionError ? err.message : undefined} />);
     setTimeout(keepStarting, RETRY_AFTER);
   });
 }
@@ -86,4 +87,5 @@ const key = route.value.get('key');
 route.subscribe(() => route.value.get('key') === key || location.reload());
 if (key) show(<KeyBoard secret={key.trim()} />);
 else keepStarting();
+keepFocus();
 registerWorker();

@@ -1,7 +1,7 @@
 // The company's name, logo and chat link, which its administrator sets.
 
 import { useEffect } from 'preact/hooks';
-import { useConnection } from './connection.js';
+import { useConnection, useLoaded } from './connection.js';
 import { Store, useStore } from './store.js';
 
 interface Company {
@@ -14,25 +14,16 @@ interface Company {
 
 export const company = new Store<Company>({});
 
-/** After a failure the page keeps what it has. */
-function take(answer: Promise<Response>): void {
-  answer.then(async (got) => got.ok && company.set((await got.json()) as Company)).catch(() => {});
+/** Reads what a node tells a visitor who is not signed in. After a failure the page keeps what it has. */
+export function readPublicCompany(): void {
+  fetch('v1/company').then(async (got) => got.ok && company.set((await got.json()) as Company)).catch(() => {});
 }
 
-/** Reads what a node tells a visitor who is not signed in. */
-export const readPublicCompany = (): void => take(fetch('v1/company'));
-
-/** Reads the company of the connection's token after each connect, and again every `ms` if that is given. */
-export function useCompanyReads(ms?: number): void {
-  const { client, connects } = useConnection();
-  const count = useStore(connects);
-  useEffect(() => {
-    if (!count) return;
-    const read = () => take(client.api.get('/v1/company'));
-    const timer = ms && setInterval(read, ms);
-    read();
-    return () => clearInterval(timer);
-  }, [client, count, ms]);
+/** Follows the company of the connection's token. */
+export function useCompanyReads(): void {
+  const { api } = useConnection().client;
+  const { value } = useLoaded(() => api.call<Company>('GET', '/v1/company'), [], 'directory');
+  useEffect(() => value && company.set(value), [value]);
 }
 
 export const useCompanyName = (): string => useStore(company).name ?? 'Rollcall';

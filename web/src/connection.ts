@@ -1,6 +1,6 @@
 // The page's access to the node, which components get from a context, and the hooks that follow it.
 
-import type { Client, State, WatchedPresence } from '@rollcall/sdk';
+import type { Changed, Client, PresenceError, State, WatchedPresence } from '@rollcall/sdk';
 import { Directory } from '@rollcall/sdk/directory';
 import { Schedule } from '@rollcall/sdk/schedule';
 import { createContext } from 'preact';
@@ -16,9 +16,12 @@ export class Connection {
   readonly directory: Directory;
   readonly schedule: Schedule;
   readonly photos: Photos;
-  /** How often the client has connected. Data that the node does not push is read again when this changes. */
+  /** How often the client has connected. */
   readonly connects = new Store(0);
+  /** Counts the changes of each kind of data, including each new connection. All reads from the node follow these. */
+  readonly changes: Record<Changed, Store<number>> = { directory: new Store(0), account: new Store(0) };
 
+  /** `client` needs the option `changeNotices`. */
   constructor(readonly client: Client) {
     this.directory = new Directory(client.api);
     this.schedule = new Schedule(client.api);
@@ -28,8 +31,20 @@ export class Connection {
       if (status === 'connected' && before !== status) this.connects.set(this.connects.value + 1);
       before = status;
     });
+    client.on('changed', (kind) => kind in this.changes && this.changed(kind));
+    this.changes.directory.subscribe(() => setTimeout(() => this.photos.dropUnused(), READ_AGAIN));
+  }
+
+  /** Makes the page read a kind of data again. After a write of its own it need not wait for the node's notice. */
+  changed(kind: Changed): void {
+    this.changes[kind].set(this.changes[kind].value + 1);
   }
 }
+
+/** The ms after which a read that has failed for the moment is repeated. No notice would come for what it has missed. */
+export const READ_AGAIN = 10_000;
+
+export const passes = ({ code, retryAfterMs }: Partial<PresenceError>): boolean => code === 'no_answer' || !!retryAfterMs;
 
 export const ConnectionContext = createContext<Connection>(undefined!);
 export const useConnection = (): Connection => useContext(ConnectionContext);
@@ -58,22 +73,28 @@ export interface Loaded<T> {
 }
 
 /**
- * Reads data from the node, and reads it again when `inputs` change and after each reconnect. The previous value stays
- * until the next one has arrived.
+ * Reads data from the node, and reads it again when `inputs` change, after each reconnect, and when the node says that the
+ * kind of data which it `follows` has changed. The previous value stays until the next one has arrived.
  */
-export function useLoaded<T>(read: (signal: AbortSignal) => Promise<T>, inputs: unknown[]): Loaded<T> {
-  const connects = useStore(useConnection().connects);
+export function useLoaded<T>(read: (signal: AbortSignal) => Promise<T>, inputs: unknown[], follows?: Changed): Loaded<T> {
+  const { connects, changes } = useConnection();
+  const edition = useStore(follows ? changes[follows] : connects);
   const [result, setResult] = useState<Omit<Loaded<T>, 'reload'>>({});
   const [round, setRound] = useState(0);
+  const reload = () => setRound((n) => n + 1);
   useEffect(() => {
-    if (!connects) return;
+    if (!edition) return;
     const abort = new AbortController();
     const { signal } = abort;
     read(signal).then(
       (value) => signal.aborted || setResult({ value }),
-      (error: Error) => signal.aborted || setResult(({ value }) => ({ value, error })),
+      (error: PresenceError) => {
+        if (signal.aborted) return;
+        setResult(({ value }) => ({ value, error }));
+        if (passes(error)) setTimeout(() => signal.aborted || reload(), READ_AGAIN);
+      },
     );
     return () => abort.abort();
-  }, [connects, round, ...inputs]);
-  return { ...result, reload: () => setRound((n) => n + 1) };
+  }, [edition, round, ...inputs]);
+  return { ...result, reload };
 }

@@ -47,6 +47,13 @@ export class SavedStore<T> extends Store<T> {
   }
 }
 
+/** Returns what a SavedStore has stored, and removes it. */
+export function takeSaved<T>(name: string, fallback: T): T {
+  const value = load(`rollcall.${name}`, fallback);
+  if (value !== fallback) localStorage.removeItem(`rollcall.${name}`);
+  return value;
+}
+
 // Other pages of this origin may use the same storage, so a value of another type is ignored.
 function load<T>(key: string, fallback: T): T {
   try {

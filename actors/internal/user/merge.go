@@ -43,15 +43,19 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 	r.maybeLost = r.maybeLost || u.owner.Strict()
 	r.noteUse()
 	var corrected []presence.Element
-	chosen := false // the commit has a new block
+	chosen := false  // the commit has a new block
+	entered := false // it changes the user's account
 	for _, e := range c.Elements {
 		switch kind, _ := e.Key.Split(); {
 		case kind == presence.KindWatch: // watch lists are not kept in memory
 		case kind == presence.KindSession:
 			corrected = append(corrected, u.sessions.mergeStored(e, c.State, now)...)
-		case r.merge(e, now) && e.Key.Choice():
-			chosen, u.watchers.awaited = true, 0
+		case r.merge(e, now):
+			chosen, entered = chosen || e.Key.Choice(), entered || ofAccount(e)
 		}
+	}
+	if entered {
+		u.watchers.tellAccount()
 	}
 	if len(corrected) > 0 {
 		u.commit(&pendingCommit{elements: corrected})
@@ -61,7 +65,7 @@ func (u *user) mergeCommit(c persistence.Commit, recheck bool) {
 		r.advance(c.Version, now)
 		announce = u.follow(c, now)
 	}
-	if c.Version >= u.watchers.awaited {
+	if chosen || c.Version >= u.watchers.awaited {
 		u.watchers.awaited = 0
 	}
 	if chosen && u.awaitDevices(now) && !r.withheld() {

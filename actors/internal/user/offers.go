@@ -104,6 +104,9 @@ func (u *user) onRegister(m *messages.Register) {
 	u.followTenant(viewer.Tenant)
 	o := w.offerTo(viewer)
 	g, one := w.register(m, &o)
+	if g != nil && one.own() {
+		w.repeatAccount(g)
+	}
 	switch {
 	case g == nil:
 	case w.blocksUnknown && !one.own() && (m.Have != 0 || m.Returning):

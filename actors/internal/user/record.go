@@ -355,6 +355,9 @@ func (u *user) onCommitted(ctx actor.Context, m commitDone) {
 		u.watchers.recheck() // apply blocks before the answer is sent, and before any change in the same commit is announced
 	}
 	u.acknowledge(ctx, f, m.copies)
+	if slices.ContainsFunc(f.elements, ofAccount) {
+		u.watchers.tellAccount()
+	}
 	if f.announced {
 		u.owner.Metrics.Visible.Inc()
 		// This owner's own changes wait for an inquiry and for a deferred announcement, unless they hide the user.

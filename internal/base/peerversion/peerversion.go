@@ -14,5 +14,6 @@ const (
 
 // Added in release 2.0.0.
 const (
-	Restrictions = 12 // the rows that keep a restriction in force until a request lifts it
+	Restrictions  = 12 // the rows that keep a restriction in force until a request lifts it
+	ChangeNotices = 12 // the message AccountChanged
 )

@@ -360,5 +360,8 @@ func init() {
 	for _, name := range []string{"movable", "rollcall.v1.Hello.movable"} {
 		unsent[name] = "it needs a load balancer: the SDKs send it in every test"
 	}
+	for _, name := range []string{"changeNotices", "rollcall.v1.Hello.change_notices"} {
+		unsent[name] = "its frames answer no call, and the page sends it in every test"
+	}
 	unsent["rollcall.v1.Ping.seq"] = "it is an acknowledgement, which the Go SDK sends in every test"
 }

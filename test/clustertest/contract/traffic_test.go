@@ -161,6 +161,11 @@ func frames(c *client) {
 	s.next("done")
 	s.do(`{"type":"bye","id":8,"sentAt":` + c.now() + `}`)
 
+	s, _ = c.connect(c.token("carol"), "page", `,"changeNotices":true`)
+	s.do(`{"type":"watch","id":1,"add":["8:orgid:ca401000-6c1f-4f0e-a9be-000000000003"]}`)
+	c.call(200, "carol", "POST /v1/publish", `{"source":"note","note":"x"}`)
+	s.next("changed")
+
 	s, _ = c.connect(c.token("app"), "bot", "")
 	for i, source := range sources() { // of several users, to stay within the rate of each
 		s.do(fmt.Sprintf(`{"type":"publish","id":1,"user":"8:orgid:00000000-0000-4000-8000-00000000010%d",%s}`, i, source))

@@ -23,7 +23,6 @@ import { ViewerContext } from '../viewer.js';
 import { layOut } from './layout.js';
 
 const TURN_EVERY = 12_000; // ms
-const COMPANY_EVERY = 600_000; // ms between reads of the name and logo, because nobody reloads a display
 const RESET_AFTER = 120_000; // ms after which a visitor's search, filter and card are cleared
 
 const onlineOrOnLeave = { ...online, orOnLeave: true };
@@ -56,7 +55,7 @@ export function Board({ closable, onFailed }: { closable?: boolean; onFailed?():
   useEffect(() => turnTo(page), [turned, page]);
   useEffect(() => turnTo(0), [q, filter.state, filter.place, withoutOffline]);
   useEffect(() => void (members.error && onFailed?.()), [members.error]);
-  useCompanyReads(COMPANY_EVERY);
+  useCompanyReads();
   useTitle(title);
   useEffect(() => {
     const timer = setTimeout(() => (setQuery(''), setFilter({}), choose(undefined)), RESET_AFTER);

@@ -15,7 +15,7 @@ export function KeyBoard({ secret }: { secret: string }) {
   const [round, setRound] = useState(0);
   const [refusal, setRefusal] = useState<PresenceError>();
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
-  const connection = useMemo(() => new Connection(connect({ server, token: () => secret, stay: true, present: false })), [round]);
+  const connection = useMemo(() => new Connection(connect({ server, token: () => secret, stay: true, present: false, changeNotices: true })), [round]);
   const restart = () => void (timer.current ??= setTimeout(() => setRound(round + 1), RESTART_AFTER));
   useEffect(() => {
     const { client, photos } = connection;
@@ -35,7 +35,9 @@ export function KeyBoard({ secret }: { secret: string }) {
     keepScreenOn();
     reloadAfterUpgrade();
   }, []);
-  if (refusal) return <Unreachable title={t('keyRefused')} detail={refusal.code} />;
+  // An operator's disconnect has no code, and leaves the key valid.
+  if (refusal?.code === 'no_answer') return <Unreachable title={t('disconnectedBecause', { reason: t('closedByOperator') })} advice={t('keepsTrying')} />;
+  if (refusal) return <Unreachable title={t('keyRefused')} advice={t('keyRefusedHint')} />;
   return <ConnectionContext value={connection}><Board key={round} onFailed={restart} /></ConnectionContext>;
 }
 

@@ -435,6 +435,7 @@ export const de: Texts = {
   nobodyShares: 'Noch hat niemand zugestimmt, den eigenen Status zu teilen. Wer auf der eigenen Seite zustimmt, erscheint hier.',
   nextPage: 'Nächste Seite',
   keyRefused: 'Der Schlüssel dieser Anzeige wird nicht angenommen',
+  keyRefusedHint: 'Vielleicht wurde er widerrufen oder ist abgelaufen. Bitten Sie die Administration um einen neuen Link für diese Anzeige.',
 
   // Development mode
   development: 'Entwicklung',

@@ -379,6 +379,7 @@ export const en = {
   nobodyShares: 'Nobody has agreed to share their status yet. People appear here once they agree on their own page.',
   nextPage: 'Next page',
   keyRefused: 'This display’s key is not accepted',
+  keyRefusedHint: 'It may have been revoked, or have expired. Ask your administrator for a new link for this display.',
 
   // Development mode
   development: 'development',

@@ -7,7 +7,7 @@ import { useTitle } from '../company.js';
 import { useConnection, useLoaded, usePresence } from '../connection.js';
 import { t } from '../language/index.js';
 import { absenceText, statusText } from '../people/status.js';
-import { SavedStore, useStore } from '../store.js';
+import { useStore } from '../store.js';
 import { Avatar } from '../ui/Avatar.js';
 import { Icon } from '../ui/Icon.js';
 import { trouble } from '../ui/Notices.js';
@@ -37,20 +37,17 @@ export function OwnButton() {
   return <button class="you-open" id="you-open" popovertarget="you"><span aria-hidden="true"><Avatar person={me.person} presence={presence} /></span>{t('yourStatus')}</button>;
 }
 
-/** When a tab of this browser last published a choice. */
-const published = new SavedStore('published', 0);
-
-// Only a read shows whether the status is chosen, and until when. No update arrives when a choice begins or ends without
-// a visible change, so it is read again after a publish in any tab and at its end.
+// Only a read shows whether the status is chosen, and until when. Nothing arrives when a choice ends without a visible
+// change, so it is also read again at its end.
 function useOwnRead(user: string, version: string | undefined): { own?: Presence; reload(): void } {
-  const { client } = useConnection();
-  const { value: own, reload } = useLoaded(async () => (await client.api.read([user]))[0], [version, useStore(published)]);
+  const connection = useConnection();
+  const { value: own, reload } = useLoaded(async () => (await connection.client.api.read([user]))[0], [version], 'account');
   useEffect(() => {
     if (!own?.forced?.until) return;
     const timer = setTimeout(reload, Math.min(LONGEST_WAIT, Math.max(Date.parse(own.forced.until) - Date.now(), 5_000)));
     return () => clearTimeout(timer);
   }, [own]);
-  return { own, reload: () => published.set(Date.now()) };
+  return { own, reload: () => connection.changed('account') };
 }
 
 export function OwnPanel({ onWhy }: { onWhy(): void }) {
@@ -85,7 +82,7 @@ export function OwnPanel({ onWhy }: { onWhy(): void }) {
           <WorkLocation presence={known} />
         </>
       )}
-      <Plans published={useStore(published)} onChanged={reload} />
+      <Plans published={useStore(useConnection().changes.account)} onChanged={reload} />
       <IdleOffer />
       <button class="quiet you-close" onClick={() => signOut().catch(trouble)}><Icon name="leave" />{t('signOut')}</button>
     </section>

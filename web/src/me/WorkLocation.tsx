@@ -27,7 +27,7 @@ export function WorkLocation({ presence }: { presence?: Presence }) {
   const { client, schedule } = useConnection();
   const shown = placeOf(presence);
   const chosen = chosenPlace(presence);
-  const read = useLoaded(async () => presence && chosen && schedule.times(presence.user), [chosen]);
+  const read = useLoaded(async () => presence && chosen && schedule.times(presence.user), [chosen], 'account');
   const times = read.value;
   const choose = (place?: Place) => publishPlace(client, place).then(() => read.reload(), trouble);
   const ends =

@@ -11,7 +11,8 @@ import { useViewer } from '../viewer.js';
  * them. It stores none for a user who hides their local time or has no directory entry. It resolves to the user's zone.
  */
 export function useEnsureZone(): () => Promise<string | undefined> {
-  const { directory, schedule } = useConnection();
+  const connection = useConnection();
+  const { directory, schedule } = connection;
   const { self } = useViewer();
   const ensure = async () => {
     self.set(await directory.me()); // another device may have set a zone
@@ -21,6 +22,7 @@ export function useEnsureZone(): () => Promise<string | undefined> {
     const timeZone = hours.timeZone || browserZone();
     await directory.setTimeZone(timeZone);
     self.set({ ...self.value, person: { ...self.value.person, timeZone } });
+    connection.changed('directory');
     mention(t('zoneStored', { zone: zoneText(timeZone) }));
   };
   return async () => {

@@ -11,7 +11,8 @@ import { useViewer } from '../viewer.js';
 
 export function AddColleague() {
   const { client } = useConnection();
-  const { me, contacts, favourites } = useViewer();
+  const viewer = useViewer();
+  const { me, contacts } = viewer;
   const address = useStore(route);
   const [id, setId] = useState('');
   const [name, setName] = useState('');
@@ -22,8 +23,8 @@ export function AddColleague() {
   }, [address]);
   const add = async () => {
     const [{ user } = { user: id }] = await client.api.ids([id.trim()]);
-    contacts.remember({ user, name: name.trim() || id.trim() });
-    await favourites.include(user, true);
+    await viewer.star(user, true);
+    contacts.label(user, name.trim() || id.trim()); // only a favourite keeps a label
     setId('');
     setName('');
   };

@@ -14,7 +14,7 @@ import { Avatar } from '../ui/Avatar.js';
 import { Dialog } from '../ui/Dialog.js';
 import { Icon } from '../ui/Icon.js';
 import { useViewer } from '../viewer.js';
-import { isExternal } from './contacts.js';
+import { isExternal, type Contact } from './contacts.js';
 import { chatLink, splitLinks } from './links.js';
 import { absenceText, isFree, placeOf, seenText, statusText } from './status.js';
 
@@ -30,15 +30,22 @@ function localTime(now: number, zone: string | undefined): string {
 }
 
 function Phone({ number }: { number: string }) {
-  const link = useLoaded(async () => {
-    const { telephoneLink } = await import('./phone.js');
-    return { number, url: telephoneLink(number, new Intl.Locale(navigator.language).maximize().region) };
-  }, [number]).value;
-  return link?.number === number && link.url ? <a href={link.url}>{number}</a> : <bdi>{number}</bdi>;
+  const split = useLoaded(() => import('./phone.js'), []).value?.splitPhones;
+  return <bdi>{split?.(number).map(({ text, url }) => (url ? <a href={url}>{text}</a> : text)) ?? number}</bdi>;
+}
+
+/** Follows a person's entry while a dialog is about them. It calls `onGone` when the directory no longer lists them. */
+export function useEntry(person: Contact | undefined, listed: boolean, onGone: () => void) {
+  const { directory } = useConnection();
+  const user = person?.user;
+  const { value } = useLoaded(async () => ({ entry: user && listed && !isExternal(user) ? await directory.person(user) : undefined }), [user, listed], 'directory');
+  const gone = person && !person.unlisted && value && !value.entry;
+  useEffect(() => void (gone && onGone()), [gone]);
+  return value?.entry;
 }
 
 interface Props {
-  person: Person;
+  person: Contact;
   /** Reads the person's entry from the directory. */
   listed: boolean;
   /** Leaves out the links to teams and chat, when the person was last seen and since when the status holds, which do not belong on a wall. */
@@ -48,14 +55,13 @@ interface Props {
 }
 
 export function Card({ person: given, listed, discreet, onClose, children }: Props) {
-  const { directory, schedule } = useConnection();
+  const { schedule } = useConnection();
   const { user } = given;
   const { chat } = useStore(company);
   const presence = usePresence(user);
   const known = presence?.lastKnown ?? presence;
   const now = useNow(AGE_EVERY);
-  // The node does not push the entry, whose time zone names the day of a return from a calendar's leave.
-  const entry = useLoaded(async () => (listed && !isExternal(user) ? directory.person(user) : undefined), [user, known?.backAt, Math.floor(now / AGE_EVERY)]).value;
+  const entry = useEntry(given, listed, onClose);
   const person = entry ?? given;
   const read = useLoaded(async () => presence && { version: presence.version, ...(await schedule.times(user)) }, [presence?.version]).value;
   const { since, freeAt } = (read?.version === presence?.version && read) || {};
@@ -93,26 +99,26 @@ export function Card({ person: given, listed, discreet, onClose, children }: Pro
 }
 
 export function CardActions({ person, onWhy }: { person: Person; onWhy(): void }) {
-  const { me, contacts, favourites, blocked, alerts } = useViewer();
+  const viewer = useViewer();
+  const { me, contacts, favourites, blocked, alerts } = viewer;
   const { user } = person;
-  const [starred, isBlocked, awaited] = [useStore(favourites).includes(user), useStore(blocked).includes(user), user in useStore(alerts)];
+  const [starred, isBlocked, awaited] = [!!useStore(favourites)?.includes(user), useStore(blocked)?.includes(user), user in useStore(alerts)];
   const presence = usePresence(user);
   const login = contacts.accounts.find((account) => account.user === user)?.login;
-  useEffect(() => void blocked.refresh(), []); // another device may have changed the list
   if (user === me.user) return null;
   return (
     <>
       <div class="line wrap">
         {(awaited || (presence && !isFree(presence))) && (
-          <button class={awaited ? '' : 'primary'} aria-pressed={awaited} onClick={() => (awaited ? alerts.remove(user) : alerts.add(person))}><Icon name="bell" />{t('tellMe')}</button>
+          <button class={awaited ? '' : 'primary'} aria-pressed={awaited} onClick={() => (awaited ? alerts.remove(user) : alerts.add(user))}><Icon name="bell" />{t('tellMe')}</button>
         )}
-        <button class={starred ? 'starred' : ''} aria-pressed={starred} onClick={() => favourites.include(user, !starred)}><Icon name="star" />{t('favourite')}</button>
+        <button class={starred ? 'starred' : ''} aria-pressed={starred} onClick={() => viewer.star(user, !starred)}><Icon name="star" />{t('favourite')}</button>
       </div>
       <p class="muted small" aria-live="polite">{[awaited && t('tellMeHint'), isBlocked && t('blockedHint')].filter(Boolean).join(' ')}</p>
       <div class="actions small">
         <button class="inline" aria-haspopup="dialog" onClick={onWhy}>{t('whatTheySee')}</button>
         {login && <a href={pageAs(login)} target="_blank" rel="noopener">{t('openAs')}</a>}
-        <button class="quiet end" onClick={() => (contacts.remember(person), blocked.include(user, !isBlocked))}>{t(isBlocked ? 'unblock' : 'block')}</button>
+        <button class="quiet end" onClick={() => viewer.block(user, !isBlocked)}>{t(isBlocked ? 'unblock' : 'block')}</button>
       </div>
     </>
   );

@@ -60,11 +60,27 @@ function useLayout(ref: Props['listRef'], dense: boolean, onRange: Props['onRang
   return { line, columns, lines, offset, size, onScroll };
 }
 
+/**
+ * The selection stays with its person while rows move. `selected` is -1 if that person has left the rows in sight, and the
+ * arrow keys then go on from `place`.
+ */
+function useSelection(ref: Props['listRef'], roster: Roster, drawn: number[]) {
+  const [wanted, setWanted] = useState<{ index: number; user?: string }>({ index: 0 });
+  const userAt = (index: number) => roster.at(index)?.person.user;
+  const found = wanted.user ? drawn.find((index) => userAt(index) === wanted.user) : undefined;
+  const place = found ?? Math.max(0, Math.min(wanted.index, roster.matching - 1));
+  const select = (index: number) => setWanted({ index, user: userAt(index) });
+  useLayoutEffect(() => {
+    const arrived = !wanted.user && userAt(place) && document.activeElement === ref.current;
+    if (arrived || (found !== undefined && found !== wanted.index)) select(place);
+  });
+  return { selected: wanted.user ? (found ?? -1) : place, place, select };
+}
+
 export function List({ listRef, label, roster, dense, onRange, onChoose, row }: Props) {
   const { line, columns, lines, offset, size, onScroll } = useLayout(listRef, dense, onRange);
-  const [wanted, select] = useState(0);
-  const selected = Math.min(wanted, roster.matching - 1);
   const drawn = Array.from({ length: Math.max(0, Math.min(size, roster.matching - offset)) }, (_, i) => offset + i);
+  const { selected, place, select } = useSelection(listRef, roster, drawn);
   useNow(AGE_EVERY);
   useLayoutEffect(() => {
     const presences = () => drawn.map((index) => roster.at(index)?.presence);
@@ -77,10 +93,10 @@ export function List({ listRef, label, roster, dense, onRange, onChoose, row }: 
     if (entry) onChoose(entry.person);
   };
   const onKeyDown = (event: KeyboardEvent) => {
-    const to = moved(event.key, selected, columns, lines - 1);
+    const to = moved(event.key, place, columns, lines - 1);
     if (to === undefined && event.key !== 'Enter' && event.key !== ' ') return;
     event.preventDefault();
-    if (to === undefined) return choose(selected);
+    if (to === undefined) return selected < 0 ? undefined : choose(selected);
     const index = Math.max(0, Math.min(to, roster.matching - 1));
     const [list, top] = [listRef.current!, Math.floor(index / columns) * line];
     list.scrollTop = Math.min(top, Math.max(list.scrollTop, top + line - list.clientHeight));
@@ -88,7 +104,7 @@ export function List({ listRef, label, roster, dense, onRange, onChoose, row }: 
   };
   return (
     <div ref={listRef} class={dense ? 'list dense' : 'list'} role="listbox" aria-label={label} aria-busy={!drawn.length} tabIndex={0}
-      aria-activedescendant={drawn.includes(selected) ? `row-${selected}` : undefined} onScroll={onScroll} onKeyDown={onKeyDown}>
+      aria-activedescendant={drawn.includes(selected) ? `row-${selected}` : undefined} onFocus={() => selected < 0 || select(selected)} onScroll={onScroll} onKeyDown={onKeyDown}>
       <div class="rows" style={{
         '--line-height': `${line}px`, '--columns': String(columns),
         height: `${Math.ceil(roster.matching / columns) * line}px`, paddingTop: `${Math.min(offset, roster.matching) / columns * line}px`,

@@ -4,7 +4,7 @@ import type { Person } from '@rollcall/sdk/directory';
 import { everybody } from '@rollcall/sdk/groups';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { plain } from '@rollcall/sdk/display';
-import { useClientState, useLoaded, usePresences } from '../connection.js';
+import { useClientState, useLoaded } from '../connection.js';
 import { reasonOf, t } from '../language/index.js';
 import { fragment } from '../route.js';
 import { SavedStore, useStore } from '../store.js';
@@ -25,9 +25,7 @@ const denseView = new SavedStore('dense', false);
 function useShownPeople(view: View, q: string, filter: Filter, range: Range) {
   const { me, contacts, favourites } = useViewer();
   const starred = useStore(favourites);
-  // Entering leave may set the time zone that names the day of the return.
-  const returns = usePresences(view.list === 'favourites' && !q ? starred : []).flatMap((presence) => (presence?.outOfOffice && presence.backAt) ?? []);
-  const saved = useLoaded(() => contacts.lookUp(starred), [starred, returns.join()]);
+  const saved = useLoaded(async () => starred && contacts.lookUp(starred), [starred, useStore(contacts.labels), me.directory], 'directory');
   const found = useSearch(me.directory ? q : '');
   // The directory cannot find people of other organisations, or anybody while it is off.
   const unlisted = new Map([...(saved.value ?? []), ...contacts.accounts].filter(({ user }) => !me.directory || isExternal(user)).map((person) => [person.user, person]));
@@ -98,16 +96,17 @@ export function Nobody({ roster: { error, loading, total, matching }, empty, fil
 
 // An option of a listbox cannot contain a button. The star is a shortcut for pointers; the card has the button.
 function MarkedRow({ entry }: { entry: Entry }) {
-  const { favourites, blocked, alerts } = useViewer();
+  const viewer = useViewer();
+  const { favourites, blocked, alerts } = viewer;
   const { user } = entry.person;
-  const starred = useStore(favourites).includes(user);
+  const starred = !!useStore(favourites)?.includes(user);
   const awaited = user in useStore(alerts);
   const toggle = (event: Event) => {
     event.stopPropagation();
-    void favourites.include(user, !starred);
+    void viewer.star(user, !starred);
   };
   return (
-    <Row entry={entry} blocked={useStore(blocked).includes(user)}>
+    <Row entry={entry} blocked={useStore(blocked)?.includes(user)}>
       <span class="marks">
         {awaited && <span role="img" aria-label={t('waiting')} title={t('waiting')}><Icon name="bell" /></span>}
         <span class={starred ? 'star starred' : 'star'} role="img" aria-label={t('favourite')} aria-hidden={!starred} title={t('favourite')} onClick={toggle}><Icon name="star" /></span>

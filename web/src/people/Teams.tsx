@@ -3,7 +3,6 @@
 import type { Group } from '@rollcall/sdk/directory';
 import { everybody } from '@rollcall/sdk/groups';
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
 import { useConnection, useLoaded } from '../connection.js';
 import { t } from '../language/index.js';
 import { fragment } from '../route.js';
@@ -19,22 +18,13 @@ export function Teams({ query, onChosen }: { query: string; onChosen(): void }) 
   const { directory } = useConnection();
   const { me, favourites, development } = useViewer();
   const [view, q] = [useView(), query.trim()];
-  const starred = useStore(favourites).length;
+  const starred = useStore(favourites)?.length ?? 0;
   const all = useCounts(me.directory ? everybody : undefined);
-  // The node does not push favourites, but a person who has left is no longer counted.
-  const counted = useRef(0);
-  useEffect(() => {
-    if (starred > 0 && all.total < counted.current) void favourites.refresh();
-    counted.current = all.total;
-  }, [all.total]);
-  // The node does not push teams. They are read again when the number of people changes by about a tenth, as after an import.
-  const magnitude = Math.round(Math.log(all.total + 1) * 10);
-  const mine = useLoaded(async () => (await directory.me()).groups ?? [], [magnitude]).value ?? me.groups;
   const { value: page } = useLoaded(async (signal) => {
     if (q) await typingEnded(signal);
     return me.directory ? directory.groups({ q, limit: MOST_TEAMS }) : undefined;
-  }, [q, magnitude]);
-  const own = q ? [] : (mine ?? []).slice(0, MOST_TEAMS);
+  }, [q, me.directory], 'directory');
+  const own = q ? [] : me.groups.slice(0, MOST_TEAMS);
   const others = page?.items.filter(({ id }) => !own.some((group) => group.id === id)) ?? [];
   const item = (href: string, current: boolean, ...content: ComponentChildren[]) => (
     <li key={href}><a href={href} aria-current={current && !q ? 'page' : undefined} onClick={onChosen}>{content}</a></li>
@@ -63,7 +53,7 @@ export function Teams({ query, onChosen }: { query: string; onChosen(): void }) 
 /** Returns the teams that match a search, and none for ''. */
 export function useFoundTeams(q: string): Group[] {
   const { directory } = useConnection();
-  const { value } = useLoaded(async (signal) => (q ? { q, ...(await directory.groups({ q, limit: MOST_TEAMS, signal })) } : undefined), [q]);
+  const { value } = useLoaded(async (signal) => (q ? { q, ...(await directory.groups({ q, limit: MOST_TEAMS, signal })) } : undefined), [q], 'directory');
   return value?.q === q ? value.items : [];
 }
 

@@ -1,20 +1,70 @@
-// Makes a link of a phone number. It is a bundle of its own, because the numbering plans are large and few visits need them.
+// Makes links of phone numbers. It is a bundle of its own, because the numbering plans are large and few visits need them.
 
-import { isSupportedCountry, parsePhoneNumberFromString } from 'libphonenumber-js/min';
+import { parsePhoneNumberFromString } from 'libphonenumber-js/min';
 
-/**
- * Returns the `tel:` URL of the first number in a text, or undefined unless that number is understood whole. A national
- * number is judged by the plan of `region`, and dialled as it is written.
- */
-export function telephoneLink(phone: string, region = ''): string | undefined {
-  const [first = ''] = phone.split(/(?<=(?:\d\D*){7})(?:[/|]|[;,]\s*(?=(?:\D*\d){7})|\bor\b|\boder\b)/);
-  const text = first.trim().replace(/^00/, '+');
-  const defaultCountry = isSupportedCountry(region) ? region : undefined;
-  const number = parsePhoneNumberFromString(text, { defaultCountry, extract: false });
-  if (!number?.isPossible()) return undefined;
-  if (/^\(?\+/.test(text)) return number.getURI();
-  const digits = text.replace(/\D/g, '');
-  const at = digits.indexOf(number.nationalNumber);
-  if (at < 0) return undefined;
-  return `tel:${digits.slice(0, at)}${number.nationalNumber}${number.ext ? `;ext=${number.ext}` : ''}`;
+export interface PhonePart {
+  text: string;
+  /** A `tel:` URL, if the text is a number. */
+  url?: string;
 }
+
+const COMPLETE = 7; // digits without prefixes from which a number is more than an area code
+const LONGEST = 15; // digits
+
+const SEPARATORS = /\s*(?:[/|;,\n]|\bor\b|\boder\b)\s*|\s+(?=\(?\+)/g;
+const NUMBER = /^(\(?\+?[\d\s()./\p{Pd}−]+?)(?:[\s,;]*(?:x|ext|extn|extension|dw|durchwahl|#|,|;)[\s.:=]*(\d{1,6}))?$/iu;
+/** Where several carriers compete, 001, 0011, 002 and others are whole prefixes, which a country code follows. */
+const CARRIER_PREFIX = /^00(?:11?|\d(?=\D))/;
+
+const digitsOf = (text: string) => text.replace(/\D/g, '');
+
+function international(text: string) {
+  const number = parsePhoneNumberFromString(`+${digitsOf(text.replace('(0)', ''))}`);
+  return number?.isPossible() ? number.number : undefined;
+}
+
+/** Returns what to dial. A number whose country is not certain is dialled as it is written. */
+function dialled(number: string): string | undefined {
+  const digits = digitsOf(number);
+  if (/^\(?\+/.test(number)) return international(number);
+  if (CARRIER_PREFIX.test(number) && international(number.replace(CARRIER_PREFIX, ''))) return digits;
+  if (digits.startsWith('00')) return international(number.replace('00', ''));
+  const lacksPlus = /\d\s*\(0\)/.test(number);
+  return digits.length >= 3 && digits.length <= LONGEST && !lacksPlus ? digits : undefined;
+}
+
+/** Reports whether each slash follows an area code, or a part of a number that is too short to be a number itself. */
+function slashesAreInside(number: string): boolean {
+  const last = number.lastIndexOf('/');
+  if (last < 0) return true;
+  if (!/^[(+0]/.test(number)) return /^\d{3}\s*\/\s*\d{3}\D?\d{4}$/.test(number); // "4711 / 4712" are two extensions
+  const before = number.slice(0, last).replace('(0)', '');
+  const country = /^\(?(\+|00)/.test(number) && parsePhoneNumberFromString(dialled(number) ?? '')?.countryCallingCode;
+  return digitsOf(before).replace(/^0+/, '').length - (country ? country.length : 0) < COMPLETE;
+}
+
+/** Returns the URL of a text that is one number, with or without an extension. */
+function urlOf(text: string): string | undefined {
+  const plain = text.normalize('NFKC').replace(/\p{Cf}/gu, '');
+  const [, number, extension] = NUMBER.exec(plain.trim()) ?? [];
+  const target = number && slashesAreInside(number) && dialled(number);
+  return target ? `tel:${target}${extension ? `;ext=${extension}` : ''}` : undefined;
+}
+
+/** Returns the numbers of a text with what stands between them, or undefined unless all of it is understood. */
+function numbersOf(text: string, fewestDigits: number): PhonePart[] | undefined {
+  const link = (part: string) => (digitsOf(part).length >= fewestDigits ? urlOf(part) : undefined);
+  const whole = link(text);
+  if (whole) return [{ text, url: whole }];
+  // The last separator that ends a number is the right one: an earlier one may follow its area code.
+  for (const { 0: between, index } of [...text.matchAll(SEPARATORS)].reverse()) {
+    const first = text.slice(0, index);
+    const url = link(first);
+    if (!url) continue;
+    const rest = numbersOf(text.slice(index + between.length), Math.min(COMPLETE, digitsOf(first).length));
+    return rest && [{ text: first, url }, { text: between }, ...rest];
+  }
+}
+
+/** Splits a directory's phone field into its numbers. It is split only if it is not one number, and all parts are numbers. */
+export const splitPhones = (text: string): PhonePart[] => numbersOf(text, 0) ?? [{ text }];

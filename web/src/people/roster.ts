@@ -77,15 +77,13 @@ function useHidden(): boolean {
   return hidden;
 }
 
-const RETRY_AFTER = 10_000; // ms until a watch that the node has ended is tried again; its group or directory may be back
-
 const passing = (state: Count) => (state === 'OnLeave' ? { onLeave: true } : { availability: states[state], onLeave: false });
 
 type Among = Pick<GroupWindow, 'availability' | 'orOnLeave'>;
 
 /** `among` selects the members while the filter has no state. */
 export function useGroupRoster(group: string | undefined, filter: Filter, range: Range, among?: Among): Roster {
-  const { client } = useConnection();
+  const { client, changes } = useConnection();
   const [latest, setLatest] = useState<{ group: string; view: GroupView }>();
   const watch = useRef<ReturnType<typeof watchGroup>>(undefined);
   const wanted = useMemo(
@@ -105,11 +103,8 @@ export function useGroupRoster(group: string | undefined, filter: Filter, range:
   }, [client, group, hidden]);
   useLayoutEffect(() => () => setLatest(undefined), [client, group]);
   const view = latest?.group === group ? latest?.view : undefined;
-  useEffect(() => {
-    if (!view?.error || view.error.retryAfterMs) return;
-    const timer = setTimeout(() => watch.current?.show(wanted), RETRY_AFTER);
-    return () => clearTimeout(timer);
-  }, [view?.error, wanted]);
+  // A watch that the node has ended is tried again: its group or directory may be back.
+  useEffect(() => changes.directory.subscribe(() => watch.current?.show(wanted)), [changes, wanted]);
   const pending = (state: StateName) => (state === 'PresenceUnknown' && view?.pending) || 0;
   return {
     total: view?.total ?? 0,
@@ -200,6 +195,6 @@ export function useSearch(q: string, group?: string): { people?: Person[]; more:
     if (!q) return undefined;
     await typingEnded(signal);
     return { q, ...(await directory.people({ q, group, limit: MOST_FOUND, signal })) };
-  }, [q, group]);
+  }, [q, group], 'directory');
   return { people: value?.items, more: value ? value.total - value.items.length : 0, current: !q || value?.q === q, error };
 }

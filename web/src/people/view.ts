@@ -21,6 +21,6 @@ export function useView(): View {
 
 export function useGroupName(group: string | undefined): string {
   const { directory } = useConnection();
-  const { value } = useLoaded(async () => (group && group !== everybody ? directory.group(group) : undefined), [group]);
+  const { value } = useLoaded(async () => (group && group !== everybody ? directory.group(group) : undefined), [group], 'directory');
   return group === everybody ? t('everybody') : (value?.id === group && value?.name) || t('team');
 }

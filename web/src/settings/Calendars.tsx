@@ -157,7 +157,7 @@ export function Calendars() {
         {links.map((link) => (
           <li key={link.id}>
             <div class="grow">
-              <p><bdi class="label">{link.host}</bdi> <span class="muted small">{t('linkAdded', { time: when(link.added) })} · {link.id}</span></p>
+              <p><bdi class="label">{link.host}</bdi> <span class="muted small">{t('linkAdded', { time: when(link.added) })}</span></p>
               <Complaint text={reader ? complaint(reader, link) : ''} />
             </div>
             <button class="small" aria-label={t('removeLinkOf', { host: link.host, time: when(link.added) })} onClick={() => api.call('DELETE', `${PATH}/${link.id}`).then(reload, trouble)}>{t('removeLink')}</button>

@@ -37,9 +37,10 @@ async function leaveForm(): Promise<void> {
 
 export function Hours() {
   const { schedule } = useConnection();
-  const { value: stored, error } = useLoaded(() => schedule.workingHours(), []);
+  const { value: stored, error } = useLoaded(() => schedule.workingHours(), [], 'account');
   const edited = useStore(draft);
   useEffect(() => () => void leaveForm(), []);
+  useEffect(() => void (draft.value?.saved && stored && draft.set({ ...stored, saved: true })), [stored]); // another device may have saved since
   const periods = (edited ?? stored)?.periods ?? [];
   const timeZone = currentName((edited ?? stored)?.timeZone || browserZone());
   // Stored hours reveal no more than the user has chosen. New ones propose to show the return.

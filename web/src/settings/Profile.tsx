@@ -16,20 +16,17 @@ interface Field {
 }
 
 export function Profile() {
-  const { directory } = useConnection();
-  const { me, self } = useViewer();
-  const { value, error, reload } = useLoaded(async () => {
-    const [profile, current] = await Promise.all([directory.profile(), directory.me()]);
-    self.set(current);
-    return profile;
-  }, [me.person.timeZone]);
+  const connection = useConnection();
+  const { directory } = connection;
+  const { me } = useViewer();
+  const { value, error } = useLoaded(() => directory.profile(), [], 'directory');
   const [status, setStatus] = useState('');
   const save: Field['save'] = (write) => {
     clearTrouble();
     setStatus(t('saving'));
     write
       .then(() => {
-        reload();
+        connection.changed('directory');
         setStatus(t('saved'));
       })
       .catch((err: Error) => {

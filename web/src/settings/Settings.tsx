@@ -1,6 +1,6 @@
 // The dialog of the user's settings.
 
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { useLoaded } from '../connection.js';
 import { language, languages, t } from '../language/index.js';
 import { idleDetection, setIdleDetection } from '../me/idle.js';
@@ -33,30 +33,30 @@ export function Settings({ onClose }: { onClose(): void }) {
 }
 
 function Privacy() {
-  const { privacy } = useViewer();
-  const settings = useStore(privacy);
-  useEffect(() => void privacy.refresh(), []);
+  const viewer = useViewer();
+  const settings = useStore(viewer.privacy);
   return (
     <section>
       <h3>{t('privacy')}</h3>
-      {settings?.optIn && <Switch label={t('shareStatus')} hint={t('shareStatusHint')} checked={!!settings.agreed} onChange={(agreed) => privacy.change({ agreed })} />}
-      {settings && <Switch label={t('showLastSeen')} hint={t('showLastSeenHint')} checked={settings.lastSeen} onChange={(lastSeen) => privacy.change({ lastSeen })} />}
+      {settings?.optIn && <Switch label={t('shareStatus')} hint={t('shareStatusHint')} checked={!!settings.agreed} onChange={(agreed) => viewer.setPrivacy({ agreed })} />}
+      {settings && <Switch label={t('showLastSeen')} hint={t('showLastSeenHint')} checked={settings.lastSeen} onChange={(lastSeen) => viewer.setPrivacy({ lastSeen })} />}
       <p class="muted small">{settings?.mutualHiding && t('mutualHiding')}</p>
     </section>
   );
 }
 
 function Blocked() {
-  const { blocked, contacts } = useViewer();
+  const viewer = useViewer();
+  const { me, blocked, contacts } = viewer;
   const users = useStore(blocked);
-  const { value: people = [] } = useLoaded(() => contacts.lookUp(users), [users]);
+  const { value: people = [] } = useLoaded(() => contacts.lookUp(users ?? []), [users, me.directory], 'directory');
   return (
     <section>
       <h3>{t('blockedPeople')}</h3>
-      <p class="muted small">{t(users.length ? 'blockedPeopleHint' : 'nobodyBlocked')}</p>
+      <p class="muted small">{users && t(users.length ? 'blockedPeopleHint' : 'nobodyBlocked')}</p>
       <ul class="items" id="blocked">
         {people.map(({ user, name }) => (
-          <li key={user}><bdi class="grow">{name}</bdi><button class="small" aria-label={t('unblockName', { name })} onClick={() => blocked.include(user, false)}>{t('unblock')}</button></li>
+          <li key={user}><bdi class="grow">{name}</bdi><button class="small" aria-label={t('unblockName', { name })} onClick={() => viewer.block(user, false)}>{t('unblock')}</button></li>
         ))}
       </ul>
     </section>

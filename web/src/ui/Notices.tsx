@@ -20,14 +20,14 @@ const notices = new Store<Notice[]>([]);
 const dismiss = (notice: Notice) => notices.set(notices.value.filter((other) => other !== notice));
 const add = (notice: Notice) => notices.set([...notices.value.filter(({ text }) => text !== notice.text), notice].slice(-MOST));
 
-/** Shows news until the user dismisses it. Returns a function that replaces the text if it is still shown. */
-export function announce(text: string): (replacement: string) => void {
+/** Shows news until the user dismisses it. Returns a function that replaces the text if it is still shown, or removes it. */
+export function announce(text: string): (replacement?: string) => void {
   const notice = { text };
   add(notice);
   return (replacement) => {
-    if (!notices.value.includes(notice)) return;
-    dismiss(notice);
-    add({ text: replacement });
+    if (replacement === undefined) return dismiss(notice);
+    notice.text = replacement;
+    notices.set([...notices.value]);
   };
 }
 

@@ -6,6 +6,7 @@ import { useState } from 'preact/hooks';
 import { useConnection, useLoaded, usePresence } from '../connection.js';
 import { failureText, t } from '../language/index.js';
 import { when } from '../language/time.js';
+import { useEntry } from '../people/Card.js';
 import { typingEnded } from '../people/roster.js';
 import { statusText } from '../people/status.js';
 import { Sign } from '../ui/Avatar.js';
@@ -13,11 +14,12 @@ import { Dialog } from '../ui/Dialog.js';
 import { useViewer } from '../viewer.js';
 import { BugReport } from './BugReport.js';
 import type { Recorder } from './report.js';
-import { optional, sourceName, sourceSays, summary } from './sentences.js';
+import { optional, ownSourceName, sourceSays, summary } from './sentences.js';
 import { Timeline } from './Timeline.js';
 
-export function Why({ viewer, recorder, onClose }: { viewer?: Person; recorder: Recorder; onClose(): void }) {
+export function Why({ viewer: given, recorder, onClose }: { viewer?: Person; recorder: Recorder; onClose(): void }) {
   const { me } = useViewer();
+  const viewer = useEntry(given, me.directory, onClose) ?? given;
   const { client } = useConnection();
   const [at, setAt] = useState<number>(); // undefined means now
   const [reporting, setReporting] = useState(false);
@@ -25,7 +27,7 @@ export function Why({ viewer, recorder, onClose }: { viewer?: Person; recorder: 
   const { value, error } = useLoaded(async (signal) => {
     if (at) await typingEnded(signal); // holding down a key stays below the node's rate limit
     return { past: !!at, explanation: await client.api.explain({ at: at ? new Date(at) : undefined, viewer: viewer?.user }) };
-  }, [at, at ?? own?.version]);
+  }, [at, at ?? own?.version], 'account');
   const explanation = value?.explanation;
   const report = <button class="quiet small" aria-haspopup="dialog" onClick={() => setReporting(true)}>{t('bugReport')}</button>;
   return (
@@ -65,7 +67,7 @@ function Reasons({ explanation, past, viewer }: { explanation: Explanation; past
           <ul class="sources">
             {sources.map((source) => (
               <li data-outcome={source.outcome}>
-                <p><span class="label">{sourceName(source, endpoint)}</span> <span class="muted">{sourceSays(source)}</span></p>
+                <p><span class="label">{ownSourceName(source, endpoint)}</span> <span class="muted">{sourceSays(source)}</span></p>
                 <span class="outcome">{optional(`outcome_${source.outcome}`)}</span>
               </li>
             ))}

@@ -31,6 +31,11 @@ export function sourceName({ kind, key, name, by }: ExplainedSource, endpoint: s
   return origin ? `${label} (${origin})` : label;
 }
 
+/** Names a source for its own user, to whom a calendar's key and its connector say nothing. */
+export function ownSourceName(source: ExplainedSource, endpoint: string | undefined): string {
+  return source.kind === 'calendar' && !source.name.startsWith('leave ') ? t('source_calendar') : sourceName(source, endpoint);
+}
+
 /** Returns the status or location that a source has published, and its end. */
 export function sourceSays({ kind, said, until }: ExplainedSource): string {
   const [, first, activity] = (kind !== 'note' && /^(\w+)(?: \((\w+)\))?$/.exec(said)) || [];

@@ -296,6 +296,7 @@ components:
         lazyAcks: {type: boolean, description: Ask for lazy acknowledgements.}
         unstoredList: {type: boolean, description: "Begin a new session with an empty watch list, and do not store the list."}
         movable: {type: boolean, description: The client follows a `going_away` notice that comes instead of the welcome.}
+        changeNotices: {type: boolean, description: Ask for `changed` frames.}
     PublishFrame:
       type: object
       required: [type, source]
@@ -443,6 +444,7 @@ components:
         - $ref: "#/components/schemas/DoneFrame"
         - $ref: "#/components/schemas/ErrorFrame"
         - $ref: "#/components/schemas/NoticeFrame"
+        - $ref: "#/components/schemas/ChangedFrame"
         - $ref: "#/components/schemas/PongFrame"
       discriminator:
         propertyName: type
@@ -454,6 +456,7 @@ components:
           done: "#/components/schemas/DoneFrame"
           error: "#/components/schemas/ErrorFrame"
           notice: "#/components/schemas/NoticeFrame"
+          changed: "#/components/schemas/ChangedFrame"
           pong: "#/components/schemas/PongFrame"
     WelcomeFrame:
       type: object
@@ -548,4 +551,11 @@ components:
       type: object
       required: [type, code, afterMs]
       properties: {type: {type: string, enum: [notice]}, <<: *notice}
+    ChangedFrame:
+      type: object
+      description: Something that the client may have read has changed. It is sent only after a hello with `changeNotices`.
+      required: [type, kinds]
+      properties:
+        type: {type: string, enum: [changed]}
+        kinds: {type: array, items: {type: string}, description: "What to read again: `directory` or `account`. Ignore other values."}
     PongFrame: {type: object, required: [type], properties: {type: {type: string, enum: [pong]}}}
