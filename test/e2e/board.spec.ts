@@ -80,15 +80,12 @@ test('a favourite who is renamed stays one on an open page', async ({ node, open
   const list = async (name: string) =>
     node.command('directory', 'import', '--user-column', 'E-Mail', await node.write('ada.csv', `Username,Name,E-Mail\nada,Ada ${name},${name}@example.com\n`));
   await list('Lovelace');
-  const alice = await open('alice&simulate=no#everybody', { prepare: (page) => page.clock.install() });
+  const alice = await open('alice&simulate=no#everybody');
   await alice.row('Ada Lovelace').hover();
   await alice.row('Ada Lovelace').locator('.star').click();
   await alice.page.getByRole('link', { name: 'Favourites' }).click();
   await expect(alice.names).toHaveText(['Ada Lovelace']);
   await expect(alice.statusOf('Ada')).toHaveText('Offline');
   await list('King');
-  await expect(async () => {
-    await alice.page.clock.fastForward(10_000);
-    await expect(alice.row('Ada')).toContainText(/Ada King.*Offline/, { timeout: 200 });
-  }).toPass({ timeout: 45_000, intervals: [0] });
+  await expect(alice.row('Ada')).toContainText(/Ada King.*Offline/);
 });

@@ -72,22 +72,21 @@ test('with the directory off, colleagues add each other by a link', async ({ nod
   await expect(alice.statusOf('Bob Baker')).toHaveText('Busy');
 });
 
-test('an open page follows the directory off and on; a blocked person who is no longer listed keeps their name', async ({ node, open }) => {
-  const alice = await open('alice#everybody', { prepare: (tab) => tab.clock.install() });
+test('an open page follows the directory off and on; a blocked person who is no longer listed has no name', async ({ node, open }) => {
+  const alice = await open('alice#everybody');
   const teams = alice.page.getByRole('navigation');
   await alice.row('Amara').click();
   await alice.button('Block').click();
   await expect(alice.button('Unblock')).toBeVisible();
   await alice.button('Close').click();
   await node.command('directory', 'off', '--yes');
-  await expect(alice.page.getByText('This list cannot be shown')).toBeVisible();
+  await expect(alice.page.getByText('Nobody is here yet')).toBeVisible();
   await expect(teams.getByRole('link', { name: 'Design' })).toHaveCount(0);
   await node.command('directory', 'on');
   const [person] = samples(1);
   await node.import([person]);
-  await alice.page.clock.fastForward(10_000);
   await expect(alice.row(person.name)).toBeVisible();
   await alice.button('Settings').click();
-  await expect(alice.page.locator('#blocked')).toContainText('Amara');
+  await expect(alice.page.locator('#blocked')).toHaveText(/^Colleague \w+Unblock$/);
   alice.problems.splice(0, Infinity, ...alice.problems.filter((text) => !/status of 40[34]/.test(text))); // reads while the directory was off
 });

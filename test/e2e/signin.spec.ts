@@ -147,6 +147,8 @@ test('an open page says that its user is deactivated', { tag: '@integration' }, 
     await writeFile(leavers, `Rollcall ID,Active\n${user},no\n`);
     await node.command('directory', 'import', leavers);
     await expect(page.getByText('Your access has ended')).toBeVisible();
+    await signInLink(page).click();
+    await expect(page.getByRole('heading'), 'another attempt is told the same').toHaveText('Your access has ended');
   } finally {
     provider.kill();
     balancer.server.close().closeAllConnections();

@@ -82,7 +82,7 @@ export function OwnPanel({ onWhy }: { onWhy(): void }) {
           <WorkLocation presence={known} />
         </>
       )}
-      <Plans published={useStore(useConnection().changes.account)} onChanged={reload} />
+      <Plans onChanged={reload} />
       <IdleOffer />
       <button class="quiet you-close" onClick={() => signOut().catch(trouble)}><Icon name="leave" />{t('signOut')}</button>
     </section>

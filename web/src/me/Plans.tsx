@@ -19,18 +19,18 @@ function describe({ availability, note }: Plan): string {
 
 type Open = { kind: 'plan'; edited?: Plan } | { kind: 'leave'; edited?: StoredLeave };
 
-/** `published` changes with each choice that the user makes, which may end a plan. `onChanged` must change it too. */
-export function Plans({ published, onChanged }: { published: number; onChanged: () => void }) {
+export function Plans({ onChanged }: { onChanged: () => void }) {
   const { client, schedule } = useConnection();
   const { user, person } = useViewer().me;
   const { version, backAt } = usePresence(user) ?? {};
   const [open, setOpen] = useState<Open>();
-  const { value: plans = [] } = useLoaded(() => schedule.plans(), [version, published]);
-  const { value: leave = [] } = useLoaded(() => schedule.leave(), [backAt, published]);
+  const { value: plans = [] } = useLoaded(() => schedule.plans(), [version], 'account');
+  const { value: leave = [] } = useLoaded(() => schedule.leave(), [backAt, person.timeZone], 'account');
   const needsHours = leave.length > 0 || open?.kind === 'leave';
   const { value: hours } = useLoaded(
     async () => (needsHours ? schedule.workingHours() : undefined),
-    [needsHours, backAt],
+    [needsHours],
+    'account',
   );
   const planButton = useRef<HTMLButtonElement>(null);
   const leaveButton = useRef<HTMLButtonElement>(null);
