@@ -42,11 +42,16 @@ test('a person pastes a calendar link, sees its problems and removes it', async 
   await expect(part.getByText('Calendars have not been read')).toHaveCount(1);
   await asConnector('PUT', '/v1/connectors/caldav', { process: 'a', subject: 'calendar' });
   await expect(part.getByText('Calendars have not been read')).toHaveCount(0);
-  await expect(part.getByRole('listitem')).toContainText(id);
+  await expect(part.getByRole('listitem')).not.toContainText(id);
   await expect(part).not.toContainText('Nothing reads');
   await accessible(page);
   await shoot(page, 'calendars');
 
+  await alice.button('Close').click();
+  await alice.button('Why?').click();
+  await expect(page.locator('[data-outcome=won] .label')).toHaveText('Your calendar');
+  await alice.button('Close').click();
+  await alice.button('Settings').click();
   await page.getByLabel('Language').selectOption('Deutsch');
   await expect(part).toContainText(/Ihr Kalender konnte seit .*9:10 nicht gelesen werden: 401/);
 

@@ -25,6 +25,12 @@ function nextPeriod(periods: Period[]): Period {
   return { ...(periods[0] ?? usual), days: working.length ? working : free, location: undefined };
 }
 
+/** Returns equal texts for hours that differ only in how their days are grouped, which the node does in its own way. */
+function meaningOf({ timeZone, showReturn, periods }: WorkingHours): string {
+  const shifts = periods.flatMap((period) => period.days.map((day) => [day, period.start, period.end, period.location].join()));
+  return shifts.length ? [currentName(timeZone), !!showReturn, ...shifts.sort()].join() : '';
+}
+
 /** The form's content. Unsaved hours stay here while the dialog is closed. */
 const draft = new Store<(WorkingHours & { saved?: boolean }) | undefined>(undefined);
 let saving: Promise<unknown> | undefined;
@@ -40,7 +46,10 @@ export function Hours() {
   const { value: stored, error } = useLoaded(() => schedule.workingHours(), [], 'account');
   const edited = useStore(draft);
   useEffect(() => () => void leaveForm(), []);
-  useEffect(() => void (draft.value?.saved && stored && draft.set({ ...stored, saved: true })), [stored]); // another device may have saved since
+  useEffect(() => {
+    const savedElsewhere = stored && draft.value?.saved && meaningOf(draft.value) !== meaningOf(stored);
+    if (savedElsewhere) draft.set(undefined);
+  }, [stored]);
   const periods = (edited ?? stored)?.periods ?? [];
   const timeZone = currentName((edited ?? stored)?.timeZone || browserZone());
   // Stored hours reveal no more than the user has chosen. New ones propose to show the return.

@@ -31,9 +31,9 @@ export function sourceName({ kind, key, name, by }: ExplainedSource, endpoint: s
   return origin ? `${label} (${origin})` : label;
 }
 
-/** Names a source for its own user, to whom a calendar's key and its connector say nothing. */
+/** Names a source for its own user, to whom the generated key of a pasted link says nothing. */
 export function ownSourceName(source: ExplainedSource, endpoint: string | undefined): string {
-  return source.kind === 'calendar' && !source.name.startsWith('leave ') ? t('source_calendar') : sourceName(source, endpoint);
+  return source.kind === 'calendar' && / link-[a-z2-7]{12}\b/.test(source.name) ? t('source_calendar') : sourceName(source, endpoint);
 }
 
 /** Returns the status or location that a source has published, and its end. */
