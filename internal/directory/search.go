@@ -71,6 +71,7 @@ type looseWord struct {
 	text    string // what an entry's words must contain
 	typo    bool   // or one of them begins nearly as text does
 	doubled string // or begins with this: a short word with its middle letter twice, as Anna for Ana
+	short   bool   // it has just minTypo letters
 	pairs   signature
 }
 
@@ -91,7 +92,7 @@ func newLooseSearch(text string, typos bool) *looseSearch {
 				w.text = prefix[1:]
 			}
 			if r := []rune(prefix); letters == minTypo && unicode.IsLetter(r[2]) {
-				w.doubled = string(slices.Insert(r, 2, r[2]))
+				w.short, w.doubled = true, string(slices.Insert(r, 2, r[2]))
 			}
 			w.typo, w.pairs = typos && letters >= minTypo && !strings.ContainsFunc(prefix, unicode.IsDigit), pairsOf(w.text)
 		}
@@ -158,11 +159,20 @@ func (w *looseWord) in(words string, budget *Budget) bool {
 		return found
 	}
 	for i := range len(words) {
-		if words[i] == ' ' && budget.Spend(textSteps) && beginsNearly(words[i+1:], w.text) {
+		if words[i] == ' ' && budget.Spend(textSteps) && w.nearlyBegins(words[i+1:]) {
 			return true
 		}
 	}
 	return false
+}
+
+// nearlyBegins reports whether words begin with w but for a typo. A short word must be whole, or it would fit nearly anybody.
+func (w *looseWord) nearlyBegins(words string) bool {
+	if w.short {
+		first, _, _ := strings.Cut(words, " ")
+		return len(first) <= len(w.text)+utf8.UTFMax && beginsNearly(first+" ", w.text+" ")
+	}
+	return beginsNearly(words, w.text)
 }
 
 // beginsNearly reports whether text begins with typed, except for one wrong, extra or missing character, or two swapped ones.

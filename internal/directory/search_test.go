@@ -48,7 +48,7 @@ func TestSearchForgives(t *testing.T) {
 	const katharina, ali, zoe = "Katharina Schmidt", "Ali Müller", "Zoe Schmid"
 	for text, want := range map[string]string{
 		"Schmitt": katharina, "Katarina": katharina, "Catharina Shcmidt": katharina, "schmiddt k": katharina, "Müler": ali, "Muelller": ali,
-		"илин": "Пётр Ильин", "boli": "Bo Li", "schmidt": katharina, "Szhmitt": "", "zoo": zoe, "zu": "", "ana": "Anna Ost|Jo Manager", "saly": "", "kschmitt@example.com": "", "B2041": "",
+		"илин": "Пётр Ильин", "boli": "Bo Li", "schmidt": katharina, "Szhmitt": "", "zoo": zoe, "zu": "", "sxh": "", "ana": "Anna Ost|Jo Manager", "saly": "", "kschmitt@example.com": "", "B2041": "",
 		"entwickler": zoe + "|" + ali + "|Bo Li", "wickl ali": ali, "li": "Bo Li", "*": "",
 		"4711": katharina, "47": katharina, "4712": "", "+49 89 555 4711": "", "４７１１": katharina, "0143": "Bo Li", "+1 202 555 0143": "Bo Li",
 		"030 12345678": ali, "+493012345678": ali, "0049 30 123": ali, "45678": ali, "+49 40 987654": zoe, "040987654": zoe, "030 12345679": "",

@@ -28,7 +28,7 @@ function nextPeriod(periods: Period[]): Period {
 /** Returns equal texts for hours that differ only in how their days are grouped, which the node does in its own way. */
 function meaningOf({ timeZone, showReturn, periods }: WorkingHours): string {
   const shifts = periods.flatMap((period) => period.days.map((day) => [day, period.start, period.end, period.location].join()));
-  return shifts.length ? [currentName(timeZone), !!showReturn, ...shifts.sort()].join() : '';
+  return shifts.length ? [currentName(timeZone ?? ''), !!showReturn, ...shifts.sort()].join() : '';
 }
 
 /** The form's content. Unsaved hours stay here while the dialog is closed. */
