@@ -187,7 +187,11 @@ func (r *run) step() (subscriber.Output, subscriber.Summary) {
 			r.env.Status.Report(user, "", asError(problem.Text))
 		}
 	}
-	return out, r.subscriber.Summary()
+	sum := r.subscriber.Summary()
+	if sum.Active > 0 {
+		r.env.Status.Served(time.Until(out.Next))
+	}
+	return out, sum
 }
 
 // setFailure reports why the telephone system cannot be used. An empty text means that it works.
@@ -227,9 +231,6 @@ func (s *session) serve(ctx context.Context, leaving bool) error {
 	for {
 		out, sum := s.run.step()
 		s.run.metrics.subscriptions.Set(float64(sum.Active))
-		if sum.Active > 0 {
-			s.run.env.Status.Served(time.Until(out.Next))
-		}
 		// An earlier failure is over only when the server answers, because dialing over UDP proves nothing.
 		if sum.Failure != "" || sum.Heard {
 			s.run.setFailure(sum.Failure)

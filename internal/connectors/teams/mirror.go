@@ -37,10 +37,10 @@ type mirror struct {
 	workers          sync.WaitGroup
 
 	mu          sync.Mutex
-	people      map[string]*person // by user
-	nextRound   time.Time          // when everybody is polled again; a common time keeps the batches full
-	answeredAt  time.Time          // when Graph has last answered a poll
-	publishedAt time.Time          // when a node has last accepted a publish
+	people      []*person
+	nextRound   time.Time // when everybody is polled again; a common time keeps the batches full
+	answeredAt  time.Time // when Graph has last answered a poll
+	publishedAt time.Time // when a node has last accepted a publish
 }
 
 type metrics struct {
@@ -50,7 +50,7 @@ type metrics struct {
 
 func newMirror(c *Connector, env *connectors.Env, graph *entra.Graph) *mirror {
 	with := promauto.With(env.Metrics)
-	m := &mirror{Connector: c, env: env, people: map[string]*person{}, publishers: semaphore.NewWeighted(publishers), metrics: metrics{
+	m := &mirror{Connector: c, env: env, publishers: semaphore.NewWeighted(publishers), metrics: metrics{
 		requests: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "rollcall_connector_teams_requests_total", Help: "Requests to Microsoft Graph, by result: ok, throttled or failed.",
 		}, []string{"result"}),
@@ -100,14 +100,16 @@ func (m *mirror) update(list []client.Person) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
+	byUser := make(map[string]*person, len(m.people))
 	for _, p := range m.people {
 		p.listed = false
+		byUser[p.user] = p
 	}
 	for _, entry := range list {
-		p := m.people[entry.User]
+		p := byUser[entry.User]
 		if p == nil {
 			p = &person{user: entry.User}
-			m.people[p.user] = p
+			m.people = append(m.people, p)
 		}
 		p.listed = true
 		m.identify(p, entry, now)
@@ -152,6 +154,7 @@ func (m *mirror) scan(ctx context.Context) time.Duration {
 	m.startPolls(ctx, now)
 	m.clearLeavers(ctx, now)
 	m.report(now)
+	m.people = slices.DeleteFunc(m.people, func(p *person) bool { return !p.listed && !p.sending && !now.Before(p.expires) })
 	return min(scanEvery, m.nextRound.Sub(now))
 }
 
@@ -194,16 +197,11 @@ func (m *mirror) startPolls(ctx context.Context, now time.Time) {
 	}
 }
 
-// clearLeavers clears the sessions of those who have left the list, once in a round, and then forgets them.
+// clearLeavers clears the sessions of those who have left the list, once in a round.
 func (m *mirror) clearLeavers(ctx context.Context, now time.Time) {
 	var due []*person
 	for _, p := range m.people {
-		switch {
-		case p.listed:
-		case !p.sending && !now.Before(p.expires):
-			delete(m.people, p.user)
-			m.env.Status.Report(p.user, "", nil)
-		case !now.Before(p.pollAt):
+		if !p.listed && !now.Before(p.pollAt) {
 			p.status, p.confirmed, p.pollAt = status{}, true, m.nextRound
 			due = append(due, p)
 		}

@@ -49,7 +49,7 @@ func (o *office) after(pair string) client.Presence {
 	o.t.Helper()
 	o.ahead.Add(int64(time.Second)) // stays within her rate of publishes
 	o.set(strings.TrimPrefix(o.user, "8:orgid:"), pair)
-	p := o.m.people[o.user]
+	p := o.m.people[0]
 	p.renewAt, p.pollAt = time.Time{}, time.Time{}
 	o.m.scan(o.t.Context())
 	o.m.workers.Wait()

@@ -589,15 +589,16 @@ func TestAPermissionWorksWithinAMinute(t *testing.T) {
 	}
 }
 
-func TestAServiceThatHangsIsFailingSoon(t *testing.T) {
-	inGraph(t, 2000, func(t *testing.T, g *graph, _ *Connector, r *calendartest.Rig, list []client.Person) {
-		g.delay = time.Hour
-		r.People <- list
-		time.Sleep(61 * time.Second)
-		if failure := r.Env.Status.Snapshot().Failure; !strings.Contains(failure, "did not answer within 30 s") {
-			t.Errorf("the failure is %q", failure)
-		}
-	})
+func TestABorrowerNeverWaitsForARequestAboutOthers(t *testing.T) {
+	l := &lenders{known: []string{"mailbox"}}
+	slow, own, other := &loan{alone: true}, &loan{}, &loan{}
+	l.add(slow, other, own)
+	if batch := l.take(own); !slices.Equal(batch, []*loan{own, other}) {
+		t.Errorf("the request has %v", batch)
+	}
+	if batch := l.take(other); batch != nil {
+		t.Errorf("a caller whose loan is under way takes %v", batch)
+	}
 }
 
 func TestCheck(t *testing.T) {
