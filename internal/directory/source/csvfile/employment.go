@@ -56,6 +56,7 @@ var dateFields = []string{ends: fieldExpires, hired: fieldHired, rehired: fieldR
 type terms struct {
 	status   status
 	dates    *[nextEnds + 1]intake.Date // nil if the row has none
+	badEnd   bool                       // the leaving date cannot be read
 	badStart bool                       // a start date cannot be read
 }
 
@@ -166,6 +167,8 @@ func (t *terms) judgePeriod(p period, c *circumstances) verdict {
 	case over && t.status.employs():
 		return refuse("has the leaving date %s, but a status that does not say that the person has left: remove the date, or add the date of the new hire",
 			p.endText)
+	case t.badEnd && !c.isOut():
+		return refuse("has a leaving date that cannot be read, and that may still be to come")
 	case over && t.badStart && t.status == unstated && !c.isOut():
 		return refuse("has the leaving date %s, and a start date that cannot be read", p.endText)
 	case c.isAhead(p.end) && t.status == terminated:

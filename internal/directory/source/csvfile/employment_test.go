@@ -104,6 +104,7 @@ func TestTheWholeRowDecidesWhoIsLetIn(t *testing.T) {
 		{"in", hr, "Inactive,2020-01-01,2027-03-31", "in refused"},
 		{"in", hr, "Inactive,2027-04-01,", "in refused"},
 		{"in", hr, "Active,2027-04-01,2024-06-30", "in refused"},
+		{"in", hr, "Terminated,,2027-03-31 99:99", "in refused"},
 		// Day and month
 		{"in", hr, ",1/31/2020,4/3/2027", "until 04-04 00:00 leaves"},
 		{"in", hr, ",31/1/2020,4/3/2027", "out lockedOut"},
@@ -171,6 +172,13 @@ func TestALastDayEndsInTheZoneThatThePersonHasSet(t *testing.T) {
 	if got := accessOf(m, s); got != "until 03-11 08:00 leaves" {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestAnInvalidValueOfAReturningPersonKeepsTheStoredOne(t *testing.T) {
+	o := at(t, "2027-03-10 12:00")
+	s := mustLoad(t, nil, adaIn("Title", "CTO"), o)
+	s = mustLoad(t, s, adaIn("Title,Hire Date,Exit date", "C\x1bFO,2026-09-01,2024-06-30"), o)
+	expect(t, s, "Ada|ada@example.com|CTO", "Bob|bob@example.com")
 }
 
 func TestARefusedFileLocksOutNoContradictedRow(t *testing.T) {

@@ -92,6 +92,10 @@ func (r *reader) addLeaver(one row, faults []error) error {
 			return r.columns.locate(one.number, refused)
 		}
 		faults = append(faults, r.columns.locate(one.number, refused))
+		// The rest of the row may show that the person works here, so what is stored stays.
+		if i := slices.IndexFunc(fields, func(f field) bool { return f.name == refused.Field }); i >= 0 {
+			one.unreadable = append(one.unreadable, fields[i])
+		}
 	}
 	for _, fault := range faults {
 		r.leaveOut(fault)

@@ -382,6 +382,7 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 		err = checkNoError(value)
 	case fieldExpires:
 		err = r.readDate(t, ends, headerKey, value)
+		t.badEnd = err != nil
 	case fieldHired, fieldRehired:
 		// A start date only explains a leaving date, so it does not refuse the file.
 		t.badStart = r.readDate(t, slices.Index(dateFields, f.name), headerKey, value) != nil || t.badStart

@@ -28,6 +28,7 @@ var (
 	weekday     = regexp.MustCompile(`^([a-z]+(day|tag|woch)|mon|tue|wed|thu|fri|sat|sun),? `)
 	timeOfDay   = regexp.MustCompile(`[ t,]+(\d\d?):(\d\d)(?::(\d\d)(?:[.,]\d+)?)?(?: ?([ap])m)? ?(z|utc|gmt|[+-]\d\d(?::?\d\d)?)?$`)
 	offsetOfDay = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(z|[+-]\d\d:\d\d)$`)
+	serialDay   = regexp.MustCompile(`^\d{5}([.,]\d+)?$`)
 	compactDay  = regexp.MustCompile(`^(\d{4})()(\d\d)(\d\d)$`)
 	writtenDay  = regexp.MustCompile(`^(\d+|[a-z]+)(?:st|nd|rd|th)?([-./ ])\s*(\d+|[a-z]+)(?:st|nd|rd|th)?[-./, ]+(\d+)$`)
 
@@ -63,6 +64,9 @@ func ParseDate(value string) (Date, error) {
 			return Date{written: t, hasOffset: true}, nil
 		}
 		return Date{}, nil
+	}
+	if serialDay.MatchString(value) { // spreadsheets count from 1900 or from 1904
+		return Date{}, errors.New("is not a date, but may be a spreadsheet's number for one: format the column as dates")
 	}
 	day, clock, offset, err := cutTime(weekday.ReplaceAllString(value, ""))
 	if err != nil {
