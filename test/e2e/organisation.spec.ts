@@ -117,7 +117,9 @@ test('an administrator imports people with a choice of columns and teams', async
     await select('Make teams from').selectOption('column');
     await page.getByLabel('Domain Admins').uncheck();
     await shows('2 teams added');
-    await shows(`Zoë Müller (zoe@example.com): User name “zoe”, Job title “${MARKUP}”, Teams “Sellers”`);
+    await shows(
+      `Zoë Müller (zoe@example.com): User name “zoe”, Job title “${MARKUP}”, Department “Sales”, Teams “Sellers”`,
+    );
     await expect(page.getByText('shown twice')).toBeHidden();
     await inspect('preview');
     expect(await node.command('directory', 'export')).not.toContain('Zoë');
@@ -179,7 +181,7 @@ test('the preview and the result of an HR export name who is locked out and let 
   const header = 'Name,Email,Time zone,Status,Hire Date,Termination Date\n';
   const earlier = `${header}Kim Park,kim@example.com,,Terminated,,\nLee Roy,lee@example.com,,Terminated,,\n`;
   await node.command('directory', 'import', await node.write('earlier.csv', earlier));
-  await node.command('revoke', 'lee@example.com');
+  await expect(node.command('revoke', 'lee@example.com')).rejects.toThrow('stored all the same'); // Lee has never signed in
   await link('Import people').click();
   await upload(`${header}Ada Lovelace,ada@example.com,,Active,1/2/20,6/30/24
 Zoë Müller,zoe@example.com,Asia/Tokyo,Active,1/2/20,4/5/60
