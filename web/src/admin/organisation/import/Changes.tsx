@@ -15,6 +15,9 @@ export function mention({ count: total, names }: Mentions): string {
 
 const teams = (n: number) => counted(n, 'team');
 
+/** A total also counts the people under other headings, and those who are not listed. */
+const inAll = (listed: number, total: number) => (listed < total ? ' in all, among them' : '');
+
 interface Heading {
   kind: string;
   text: (n: number, report: Report) => string;
@@ -32,9 +35,9 @@ const headings: Heading[] = [
   { kind: 'leaves', text: (n) => `${people(n)} signed out later`, at: 'on' },
   { kind: 'stays', text: (n) => `${people(n)} no longer leaving`, at: 'would have been signed out on' },
   { kind: 'keptOut', text: (n) => `${people(n)} still deactivated`, at: 'left on' },
-  { kind: 'added', text: (_, r) => `${people(r.added)} added` },
+  { kind: 'added', text: (n, r) => `${people(r.added)} added${inAll(n, r.added)}` },
   { kind: 'addedInactive', text: (n) => `${people(n)} added as deactivated`, at: 'left on' },
-  { kind: 'updated', text: (_, r) => `${people(r.updated)} updated` },
+  { kind: 'updated', text: (n, r) => `${people(r.updated)} updated${inAll(n, r.updated)}` },
   { kind: 'teamAdded', text: (n) => `${teams(n)} added` },
   { kind: 'teamRenamed', text: (n) => `${teams(n)} renamed` },
   { kind: 'teamRemoved', text: (n) => `${teams(n)} removed` },
