@@ -29,15 +29,11 @@ type group struct {
 	nested []string // members that are not people; some may be groups
 }
 
-func departmentID(t presence.TenantID, name string) string {
-	return directory.GroupID(t, directory.LDAP, "department:"+strings.ToLower(name))
-}
-
 // storedTeams returns the teams that LDAP has made in s, by their kind.
 func storedTeams(s *directory.Snapshot) (departments, groups []directory.Group) {
 	page, _ := s.Groups(directory.GroupQuery{Source: directory.LDAP}) // such a query cannot fail
 	for _, g := range page.Items {
-		if g.ID == departmentID(s.Tenant(), g.Name) {
+		if isDepartment(s.Tenant(), &g) {
 			departments = append(departments, g)
 		} else {
 			groups = append(groups, g)
@@ -108,29 +104,12 @@ func (l *listing) indirect(g *group) (people []presence.UserID, whole bool) {
 	return people, whole
 }
 
-// departments returns a group for each department that has an active person.
-func (d *difference) departments() (all []*group) {
-	byName := map[string]*group{}
-	for i := range d.change.People {
-		if p := &d.change.People[i]; !p.Inactive && p.Department != "" {
-			key := strings.ToLower(p.Department)
-			if byName[key] == nil {
-				byName[key] = &group{Group: directory.Group{ID: departmentID(d.s.Tenant(), key), Name: p.Department, Source: directory.LDAP}}
-				all = append(all, byName[key])
-			}
-			g := byName[key]
-			g.Name, g.people = min(g.Name, p.Department), append(g.people, p.User) // the same spelling in any order of the people
-		}
-	}
-	return all
-}
-
 // addTeams adds the teams to the change, or returns why they stay as they are.
 func (d *difference) addTeams() error {
 	wanted := slices.Clone(d.groups)
 	otherKind, stored := storedTeams(d.s)
 	if !d.byGroups {
-		wanted, stored, otherKind = d.departments(), otherKind, stored
+		wanted, stored, otherKind = d.departments(otherKind), otherKind, stored
 	}
 	// The order decides which groups a person with too many is left out of, so all nodes must have the same.
 	slices.SortFunc(wanted, func(a, b *group) int { return strings.Compare(a.ID, b.ID) })
@@ -142,6 +121,9 @@ func (d *difference) addTeams() error {
 	keepGone, err := d.keepsTeams(gone, len(stored), len(wanted))
 	if err != nil {
 		return err
+	}
+	if !d.byGroups {
+		gone = d.keepRenamed(wanted, gone)
 	}
 	members, counts, err := d.memberships(wanted, keepGone)
 	if keepGone {
