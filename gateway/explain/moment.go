@@ -21,6 +21,9 @@ func (b *builder) findMoment() error {
 		return messages.ErrBadRequest.With("at: the tenant's policy turns the history off")
 	case b.At.Before(b.start):
 		return messages.ErrBadRequest.With("at: the tenant keeps the history for " + spanText(b.policy.History) + ", since " + b.clock(b.start))
+	case b.present.withheld():
+		// The answer is the same whether the user has withdrawn a consent or has never given one.
+		return messages.ErrBadRequest.With("at: the past is hidden, because the organisation shows only people who have agreed, and the user has not")
 	default:
 		if err := b.findPast(); err != nil {
 			return err
@@ -42,10 +45,11 @@ func (b *builder) findPast() error {
 		}
 	case max(b.present.version, b.present.record.Newest()).Millis() <= b.At.UnixMilli(): // nothing has changed since
 		b.moment = b.present.heldUntil(b.At)
+		b.moment.rules.OptIn = b.policyThen(b.User.Tenant).Rules.OptIn
 	case len(b.history) == 0:
 		return messages.ErrBadRequest.With("at: nothing is recorded of this user")
 	case b.history[0].previous == 0: // before the first publish
-		b.moment = &snapshot{at: b.At}
+		b.moment = &snapshot{at: b.At, rules: presence.Rules{OptIn: b.policyThen(b.User.Tenant).Rules.OptIn}}
 	default:
 		return messages.ErrBadRequest.With("at: what is recorded of this user begins at " + b.history[0].at.In(b.Zone).Format(time.DateTime))
 	}
@@ -190,6 +194,9 @@ func timeOf(ms int64) time.Time {
 	}
 	return time.UnixMilli(min(max(ms, 0), endOf9999)).UTC()
 }
+
+// withheld reports whether the user is shown to nobody for lack of consent.
+func (s *snapshot) withheld() bool { return s.record.Withheld(s.rules) }
 
 func (s *snapshot) explain() presence.Explanation {
 	return presence.Explain(&s.record, s.at, s.rules, s.state)

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -126,5 +127,37 @@ func TestMissingRecordIsToldAsAGap(t *testing.T) {
 		if !r.Stale || !r.History.Entries[len(r.History.Entries)-1].Gap {
 			w.t.Errorf("the gap is not told: %+v", r)
 		}
+	})
+}
+
+func TestThePastUnderOptInIsNotInvented(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.members(w.add())
+		w.choose(presence.Busy, presence.ActBusy)
+		wait(time.Minute)
+		before := time.Now()
+		wait(time.Minute)
+		w.setPolicy(func(p *presence.Policy) { p.Rules.OptIn = true })
+		wait(time.Minute)
+		if r, err := w.try(Question{At: before}); err == nil || !strings.Contains(err.Error(), "the past is hidden") {
+			t.Errorf("got %+v, %v, want a refusal that names the cause", r, err)
+		}
+		w.wantTimeline("00:03 PresenceUnknown policy: the tenant's policy changes: optIn")
+	})
+}
+
+func TestAUserWithoutDataWasUnknownWhileOptInWasOn(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.members(w.add())
+		w.setPolicy(func(p *presence.Policy) { p.Rules.OptIn = true })
+		wait(time.Minute)
+		during := time.Now()
+		wait(time.Minute)
+		w.setPolicy(func(p *presence.Policy) { p.Rules.OptIn = false })
+		wait(time.Minute)
+		if got := w.ask(Question{At: during}).Rule; got != presence.RuleNotAgreed.String() {
+			t.Errorf("the rule was %s", got)
+		}
+		w.wantTimeline("00:00 PresenceUnknown policy: the tenant's policy changes: optIn", "00:02 Offline policy: the tenant's policy changes: optIn")
 	})
 }

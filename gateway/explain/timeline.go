@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"rollcall/gateway/front"
 	"rollcall/internal/base/endcause"
@@ -240,21 +241,38 @@ func (s *snapshot) runningEntries(yield func(string, presence.Entry) bool) {
 }
 
 // withPolicies inserts into list the changes of the user's tenant's policy that affect the visible presence.
-func (b *builder) withPolicies(list []Change) []Change {
+func (b *builder) withPolicies(recorded []Change) []Change {
+	list := slices.Clone(recorded)
 	was, first := presence.DefaultPolicy(b.User.Tenant), b.stateBeforeHistory()
 	for _, p := range b.policies[b.User.Tenant] {
 		at, fields := timeOf(p.Version.Millis()), changedFields(&was, &p)
-		if was = p; len(fields) == 0 || !at.After(b.start) {
+		was = p
+		if len(fields) == 0 || !at.After(b.start) || b.present.withheld() && !p.Rules.OptIn { // the last is in the hidden past
 			continue
 		}
 		c := newChange(&snapshot{at: at, state: first}, []cause{{kind: "policy", text: "the tenant's policy changes: " + strings.Join(fields, ", ")}})
-		i := 0
-		for ; i < len(list) && list[i].At.Before(at); i++ {
-			c.Availability, c.Activity = list[i].Availability, list[i].Activity
+		if p.Rules.OptIn && !b.hadAgreed(at) {
+			c.Availability, c.Activity = presence.PresenceUnknown.String(), presence.PresenceUnknown.String()
+		} else if n := countBefore(recorded, at); n > 0 {
+			c.Availability, c.Activity = recorded[n-1].Availability, recorded[n-1].Activity
 		}
-		list = slices.Insert(list, i, c)
+		list = slices.Insert(list, countBefore(list, at), c)
 	}
 	return list
+}
+
+// countBefore returns the number of changes at the start of list that are earlier than at.
+func countBefore(list []Change, at time.Time) (n int) {
+	for n < len(list) && list[n].At.Before(at) {
+		n++
+	}
+	return n
+}
+
+// hadAgreed reports whether the user's present consent had been given at a time. An earlier one is part of the hidden past.
+func (b *builder) hadAgreed(at time.Time) bool {
+	consent, _ := b.present.record.Get(presence.AgreedKey)
+	return consent.Value != nil && consent.Stamp.Version.Millis() <= at.UnixMilli()
 }
 
 // stateBeforeHistory returns the user's state before the first recorded change, or the zero state if it is not known.
