@@ -1,7 +1,10 @@
 package actors
 
 import (
+	"context"
+
 	"rollcall/actors/internal/group"
+	"rollcall/actors/internal/room"
 	"rollcall/presence"
 )
 
@@ -29,4 +32,12 @@ func (s *System) NewGroupViewer(viewer presence.UserID, c GroupConn) *GroupViewe
 // gateway is full.
 func (s *System) CheckGroupRequests(t presence.TenantID, all []GroupRequest) error {
 	return s.groups.Check(t, all)
+}
+
+// Sighting is a connection's view of a group or a room in which a certain user is.
+type Sighting = room.Sighting
+
+// Showing returns the watches of groups and the visits of rooms at this gateway that list or count u.
+func (s *System) Showing(ctx context.Context, u presence.UserID) ([]Sighting, error) {
+	return s.groups.Showing(ctx, u)
 }

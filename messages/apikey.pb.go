@@ -39,6 +39,7 @@ type APIKey struct {
 	Expires       int64                  `protobuf:"varint,10,opt,name=expires,proto3" json:"expires,omitempty"` // 0 if the key does not expire
 	Used          int64                  `protobuf:"varint,11,opt,name=used,proto3" json:"used,omitempty"`       // the last recorded use; 0 if there is none
 	Revoked       int64                  `protobuf:"varint,12,opt,name=revoked,proto3" json:"revoked,omitempty"` // 0 if the key is not revoked
+	Group         string                 `protobuf:"bytes,13,opt,name=group,proto3" json:"group,omitempty"`      // the id of the group that a wall display was set up to show, or "*" for everybody; it limits nothing
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -157,11 +158,18 @@ func (x *APIKey) GetRevoked() int64 {
 	return 0
 }
 
+func (x *APIKey) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
 var File_apikey_proto protoreflect.FileDescriptor
 
 const file_apikey_proto_rawDesc = "" +
 	"\n" +
-	"\x18rollcall/v1/apikey.proto\x12\vrollcall.v1\"\x9f\x02\n" +
+	"\x18rollcall/v1/apikey.proto\x12\vrollcall.v1\"\xb5\x02\n" +
 	"\x06APIKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\fR\x06tenant\x12\x12\n" +
@@ -176,7 +184,8 @@ const file_apikey_proto_rawDesc = "" +
 	"\aexpires\x18\n" +
 	" \x01(\x03R\aexpires\x12\x12\n" +
 	"\x04used\x18\v \x01(\x03R\x04used\x12\x18\n" +
-	"\arevoked\x18\f \x01(\x03R\arevokedB\x13Z\x11rollcall/messagesb\x06proto3"
+	"\arevoked\x18\f \x01(\x03R\arevoked\x12\x14\n" +
+	"\x05group\x18\r \x01(\tR\x05groupB\x13Z\x11rollcall/messagesb\x06proto3"
 
 var (
 	file_apikey_proto_rawDescOnce sync.Once

@@ -83,7 +83,7 @@ func TestEveryAdminRouteKeepsToItsRole(t *testing.T) {
 		"PATCH company", "POST directory/preview", "GET directory/groups",
 		"POST erase", "POST purge", "POST drain", "POST forget", "GET config", "POST reload", "GET diagnose", "DELETE revocations", "PATCH policy",
 		"GET keys", "POST keys", "DELETE keys", "GET backup", "GET check", "GET digests", "POST directory/sync", "PUT directory",
-		"DELETE directory/photo", "POST directory/let-in",
+		"DELETE directory/photo", "POST directory/let-in", "POST directory/people", "PATCH directory/people", "PATCH directory/groups",
 		"DELETE directory/people", "POST directory/import", "GET directory/export", "POST backups", "GET backups/part", "DELETE connectors",
 	}
 	for _, request := range requests {

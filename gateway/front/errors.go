@@ -125,6 +125,17 @@ func RefusedUsers(err error) []string {
 	return nil
 }
 
+// fieldError is an error that was caused by one field of a request.
+type fieldError struct {
+	error
+	field string
+}
+
+func (e fieldError) Unwrap() error { return e.error }
+
+// AboutField wraps err with the name of the field that caused it, so that a form can show it there.
+func AboutField(err error, field string) error { return fieldError{err, field} }
+
 // Status returns the HTTP status for an error code, or 500 for an unknown code.
 func Status(code string) int {
 	if s, ok := statuses[code]; ok {
@@ -160,10 +171,12 @@ func WriteError(w http.ResponseWriter, err error) {
 	type body struct {
 		ErrorBody
 		Users []string `json:"users,omitempty"`
+		Field string   `json:"field,omitempty"`
 	}
+	about, _ := errors.AsType[fieldError](err)
 	WriteJSON(w, Status(e.Code), struct {
 		Error body `json:"error"`
-	}{body{Body(e), RefusedUsers(err)}})
+	}{body{Body(e), RefusedUsers(err), about.field}})
 }
 
 // Head sets the Retry-After and WWW-Authenticate headers if they apply to e.

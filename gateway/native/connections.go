@@ -91,6 +91,15 @@ func (a *API) unlist(c connection) {
 	delete(a.open, c)
 }
 
+// Describe returns the endpoint and the device of the connection in a Sighting. They are empty for a backend that follows rooms.
+func Describe(s *actors.Sighting) (actors.EndpointKey, presence.Device) {
+	described := Connection{Key: actors.EndpointKey{User: s.Viewer}}
+	if c, ok := s.Conn.(connection); ok {
+		described = c.describe()
+	}
+	return described.Key, described.Device
+}
+
 // Connections returns the authenticated connections, in no particular order.
 func (a *API) Connections() []Connection {
 	type entry struct {

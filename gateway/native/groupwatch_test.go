@@ -2,8 +2,10 @@ package native_test
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -188,4 +190,30 @@ func TestGroupFollowsOptInAndMutualHiding(t *testing.T) {
 	counts(0, 1)
 	bob.send(map[string]any{"type": "publish", "source": "preferred", "availability": "Offline"})
 	counts(1, 0)
+}
+
+func TestTheDiagnosisFindsAPersonInGroupsAndRooms(t *testing.T) {
+	t.Parallel()
+	n := startClocked(t, front.Limits{})
+	id := fillTeam(t, n, 3, "")
+	shows := func(user, pattern string) {
+		t.Helper()
+		testkit.Eventually(t, "the delivery of "+user+" matches "+pattern, func() bool {
+			res, err := http.Get(n.Admin + "/admin/v1/delivery?user=" + user)
+			testkit.Must(t, err)
+			defer func() { _ = res.Body.Close() }()
+			body, _ := io.ReadAll(res.Body)
+			return regexp.MustCompile(pattern).Match(body)
+		})
+	}
+	bob := connect(t, n.Node, "bob", "wall")
+	bob.askGroup(map[string]any{"watch": "counts"})
+	bob.askGroup(map[string]any{"group": id, "size": 1})
+	shows("00000000-0000-4000-8000-000000000000", `"viewers":1,.*"endpoint":"wall".*"groupName":"Team","availability":"Offline"`)
+	shows("00000000-0000-4000-8000-000000000002", `"viewers":1,.*"group":"\*"}`) // outside the window
+	bob.askRoom(map[string]any{"room": "lobby", "listen": true})
+	alice := connect(t, n.Node, "alice", "e")
+	alice.send(map[string]any{"type": "publish", "source": "client", "availability": "Available"})
+	alice.askRoom(map[string]any{"room": "lobby"})
+	shows("alice", `"endpoint":"wall"[^}]*"room":"lobby","availability"`)
 }

@@ -3,10 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"rollcall/actors"
+	"rollcall/gateway/native"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -16,10 +18,13 @@ import (
 type DeliveryReport struct {
 	User string `json:"user"`
 	ChangeReport
-	Counts   map[actors.DeliveryStatus]int `json:"counts"`
-	Devices  []DeviceDelivery              `json:"devices"` // up to the limit; lagging devices come first
-	Missing  []MissingNode                 `json:"missing"`
-	Warnings []string                      `json:"warnings,omitempty"`
+	Counts  map[actors.DeliveryStatus]int `json:"counts"`
+	Devices []DeviceDelivery              `json:"devices"` // up to the limit; lagging devices come first
+	// Viewers counts the devices that show the user in a group or a room. They get views, and acknowledge no single change.
+	Viewers  int           `json:"viewers,omitempty"`
+	Views    []ViewReport  `json:"views,omitempty"` // one for each of them, up to the limit; those that list the user come first
+	Missing  []MissingNode `json:"missing"`
+	Warnings []string      `json:"warnings,omitempty"`
 }
 
 // ChangeReport is one version of a user's presence.
@@ -108,17 +113,25 @@ func (a *API) delivery(q *query) (*DeliveryReport, error) {
 			r.Counts[status] += count
 		}
 		r.Devices = append(r.Devices, from.Answer.Devices...)
+		r.Views = append(r.Views, from.Answer.Views...)
+		r.Viewers += from.Answer.Viewers
 	}
-	r.Devices = firstRows(r.Devices, d.Limit, compareDeliveries)
+	r.Devices, r.Views = firstRows(r.Devices, d.Limit, compareDeliveries), firstRows(r.Views, d.Limit, compareViews)
 	return r, nil
 }
 
 func (l *localNode) localDelivery(ctx context.Context, q deliveryQuestion) (r DeliveryReport, err error) {
 	list, err := l.actors.Deliveries(ctx, q.User, q.Version, q.Viewer)
-	if len(list) == 0 {
+	if err != nil {
+		return r, err
+	}
+	sightings, err := l.actors.Showing(ctx, q.User)
+	if err != nil || len(list)+len(sightings) == 0 {
 		return r, err
 	}
 	names := l.connectedNames()
+	views := l.viewReports(sightings, q, names)
+	r.Viewers, r.Views = len(views), firstRows(views, q.Limit, compareViews)
 	r.Counts = map[actors.DeliveryStatus]int{}
 	for _, d := range list {
 		r.Counts[d.Status]++
@@ -127,6 +140,44 @@ func (l *localNode) localDelivery(ctx context.Context, q deliveryQuestion) (r De
 	}
 	r.Devices = firstRows(r.Devices, q.Limit, compareDeliveries)
 	return r, nil
+}
+
+// ViewReport is a device that shows a user among the members of a group or a room.
+type ViewReport struct {
+	DeviceName
+	Group     string `json:"group,omitempty"` // its id, or * for everybody
+	GroupName string `json:"groupName,omitempty"`
+	Room      string `json:"room,omitempty"`
+	// The status that the device was last sent. Both are empty if the user is outside its window, and so only counted.
+	Availability string `json:"availability,omitempty"`
+	Activity     string `json:"activity,omitempty"`
+}
+
+func compareViews(a, b ViewReport) int {
+	if listed := a.Availability != ""; listed != (b.Availability != "") {
+		return cmp.Compare(b.Availability, a.Availability)
+	}
+	return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Room, b.Room), cmp.Compare(a.Group, b.Group))
+}
+
+// viewReports returns one view for each device: one that lists the user, if it has any.
+func (l *localNode) viewReports(sightings []actors.Sighting, q deliveryQuestion, names map[presence.UserID]string) []ViewReport {
+	best := map[actors.EndpointKey]ViewReport{}
+	for _, s := range sightings {
+		if q.Viewer != (presence.UserID{}) && s.Viewer != q.Viewer {
+			continue
+		}
+		key, device := native.Describe(&s)
+		g, _ := l.front.Directory.Of(q.User.Tenant).Group(s.Group)
+		view := ViewReport{DeviceName: l.deviceName(key, device, names[key.User]), Group: s.Group, GroupName: g.Name, Room: s.Room}
+		if s.Listed {
+			view.Availability, view.Activity = s.Availability.String(), s.Activity.OrPlain(s.Availability).String()
+		}
+		if other, ok := best[key]; !ok || compareViews(view, other) < 0 {
+			best[key] = view
+		}
+	}
+	return slices.Collect(maps.Values(best))
 }
 
 // DevicesReport is the response to GET /admin/v1/devices. It shows the states that were sent to one user's devices.

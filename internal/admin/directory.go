@@ -15,6 +15,7 @@ import (
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
 	"rollcall/internal/directory/source/claimsync"
+	"rollcall/internal/directory/source/form"
 	"rollcall/internal/directory/source/intake"
 	"rollcall/internal/directory/source/ldapsync"
 	"rollcall/internal/replicated"
@@ -25,7 +26,8 @@ import (
 // DirectoryReport is the response to GET and PUT /admin/v1/directory.
 type DirectoryReport struct {
 	Tenant      string           `json:"tenant"`
-	UserClaim   string           `json:"userClaim"` // the claim by which the tenant's tokens name a user
+	UserClaim   string           `json:"userClaim"`   // the claim by which the tenant's tokens name a user
+	SignInField string           `json:"signInField"` // the field of an entry that holds the value of that claim
 	Enabled     bool             `json:"enabled"`
 	People      int              `json:"people"` // number of active people
 	Inactive    int              `json:"inactive"`
@@ -87,9 +89,12 @@ func routeDirectory(mux *http.ServeMux, a *API) {
 	mux.HandleFunc("GET /admin/v1/directory", withQuery(a, d.directoryStatus))
 	mux.HandleFunc("PUT /admin/v1/directory", withQuery(a, d.switchDirectory))
 	mux.HandleFunc("GET /admin/v1/directory/groups", withQuery(a, d.listGroups))
+	mux.HandleFunc("PATCH /admin/v1/directory/groups", withBody(a, d.renameGroup))
 	mux.HandleFunc("GET /admin/v1/directory/search", withQuery(a, d.search))
 	mux.HandleFunc("GET /admin/v1/directory/list", withQuery(a, d.listPeople))
 	mux.HandleFunc("GET /admin/v1/directory/people", withQuery(a, d.showPerson))
+	mux.HandleFunc("POST /admin/v1/directory/people", withBody(a, d.addPerson))
+	mux.HandleFunc("PATCH /admin/v1/directory/people", withBody(a, d.editPerson))
 	mux.HandleFunc("DELETE /admin/v1/directory/people", withQuery(a, d.removePerson))
 	mux.HandleFunc("POST /admin/v1/directory/let-in", withQuery(a, d.letIn))
 	mux.HandleFunc("DELETE /admin/v1/directory/photo", withQuery(a, d.removePhoto))
@@ -113,6 +118,7 @@ func (a *directoryRoutes) directoryReport(tenant presence.TenantID) (*DirectoryR
 	report := &DirectoryReport{
 		Tenant: tenant.String(), Enabled: s.Enabled(), Unmatched: claimsync.Unmatched(s), UserClaim: a.front.Verifier.UserClaim(tenant),
 		People: counts.People, Inactive: counts.Inactive, Groups: counts.Groups, Memberships: counts.Memberships,
+		SignInField: form.SignInField(a.naming(tenant)),
 	}
 	for source := directory.Claims; source <= directory.LDAP; source++ {
 		groups, err := s.Groups(directory.GroupQuery{Source: source, Limit: 1, Count: true})
@@ -147,12 +153,17 @@ func (a *directoryRoutes) showPerson(q *query) (*PersonReport, error) {
 // removePerson serves DELETE /admin/v1/directory/people. It also removes the user's calendar links, because
 // nothing could hold them back afterwards if the person has left. A deactivation or a leaving date stays in force.
 func (a *directoryRoutes) removePerson(q *query) (*PersonReport, error) {
+	signOut := parameter(q, "signOut", parse.Bool)
 	report, u, err := a.findPerson(q)
 	if err != nil {
 		return nil, err
 	}
+	change := directory.Change{DeletePeople: []presence.UserID{u}, Explicit: true}
+	if signOut {
+		change.DeletePeople, change.Leavers = nil, change.DeletePeople
+	}
 	if err = clusterdata.Of(a.front.Actors).Connectors.RemoveLinks(q.request.Context(), u); replicated.InForce(err) {
-		_, err = a.front.Directory.Apply(q.request.Context(), u.Tenant, directory.Change{DeletePeople: []presence.UserID{u}, Explicit: true})
+		_, err = a.front.Directory.Apply(q.request.Context(), u.Tenant, change)
 		err = dirstore.ClientError(err)
 	}
 	q.audit("person removed from the directory", "user", u.String(), "outcome", outcomeOf(err))
@@ -175,6 +186,9 @@ func (a *directoryRoutes) findPerson(q *query) (*PersonReport, presence.UserID, 
 	s := a.front.Directory.Of(u.Tenant)
 	if !s.Enabled() {
 		return nil, u, dirstore.ClientError(directory.ErrOff)
+	}
+	if present, retired := s.Successor(u); retired && q.request.Method != http.MethodDelete {
+		u = present // another operator has renamed the person meanwhile
 	}
 	p, found := s.Person(u)
 	for _, find := range []func(string) (directory.Person, bool){s.ByMail, s.ByUserName} {

@@ -117,7 +117,7 @@ func (a *API) explainForOperator(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		users := []typedUser{{q.User, query.Get("user")}, {q.Viewer, query.Get("viewer")}}
-		report.Warnings = append(report.Warnings, a.unseenWarnings(r.Context(), users...)...)
+		report.Warnings = append(report.Warnings, a.unseenByOperator(r.Context(), users...)...)
 	}
 	a.auditUser(w, r, "explain", "operator", q.User, err)
 	writeReport(w, a.front, report, err)

@@ -14,9 +14,12 @@ type GroupsReport struct {
 
 // GroupReport names a group.
 type GroupReport struct {
-	ID   string `json:"id"`
-	Name string `json:"name"`
+	ID     string `json:"id"`
+	Name   string `json:"name"`
+	Source string `json:"source"`
 }
+
+func groupReport(g *directory.Group) GroupReport { return GroupReport{g.ID, g.Name, g.Source.String()} }
 
 // listGroups serves GET /admin/v1/directory/groups.
 func (a *directoryRoutes) listGroups(q *query) (*GroupsReport, error) {
@@ -27,7 +30,7 @@ func (a *directoryRoutes) listGroups(q *query) (*GroupsReport, error) {
 	page, err := a.front.Directory.Of(tenant).Groups(directory.GroupQuery{})
 	report := &GroupsReport{Groups: []GroupReport{}}
 	for _, g := range page.Items {
-		report.Groups = append(report.Groups, GroupReport{g.ID, g.Name})
+		report.Groups = append(report.Groups, groupReport(&g))
 	}
 	return report, dirstore.ClientError(err)
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -45,7 +46,9 @@ type healthRoutes struct {
 
 // serve serves GET /admin/v1/health. The status is 200 whatever the verdict.
 func (h *healthRoutes) serve(w http.ResponseWriter, r *http.Request) {
-	front.WriteJSON(w, http.StatusOK, h.report(r.Context()))
+	report := h.report(r.Context())
+	report.Revision = strconv.FormatUint(clusterdata.Of(h.view.actors).Table.Sum(), 36)
+	front.WriteJSON(w, http.StatusOK, report)
 }
 
 func (h *healthRoutes) report(ctx context.Context) health.Report {

@@ -11,6 +11,7 @@ import (
 	"rollcall/gateway/auth"
 	"rollcall/internal/base/parse"
 	"rollcall/internal/clusterdata"
+	"rollcall/internal/directory"
 	"rollcall/internal/replicated/apikey"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -24,6 +25,7 @@ type KeyReport struct {
 	Scopes   []string  `json:"scopes"`
 	User     string    `json:"user,omitempty"`     // the owner of a personal key
 	UserName string    `json:"userName,omitempty"` // the name in the owner's tokens
+	Group    string    `json:"group,omitempty"`    // the group that a wall display was set up to show, or * for everybody
 	Created  time.Time `json:"created"`
 	Expires  time.Time `json:"expires,omitzero"`
 	LastUsed time.Time `json:"lastUsed,omitzero"` // later uses within an hour are not recorded
@@ -47,7 +49,7 @@ type KeyChangeReport struct {
 
 func keyReport(key *messages.APIKey) KeyReport {
 	report := KeyReport{
-		ID: key.Id, Tenant: presence.TenantID(key.Tenant).String(), Name: key.Name, Scopes: key.Scopes, UserName: key.OwnerName,
+		ID: key.Id, Tenant: presence.TenantID(key.Tenant).String(), Name: key.Name, Scopes: key.Scopes, UserName: key.OwnerName, Group: key.Group,
 		Created: apikey.Time(key.Created), Expires: apikey.Time(key.Expires), LastUsed: apikey.Time(key.Used), Revoked: apikey.Time(key.Revoked),
 	}
 	if key.AllTenants() {
@@ -99,6 +101,10 @@ func (a *API) createKey(q *query) (*KeyChangeReport, error) {
 	spec := apikey.Spec{
 		Tenant: q.keyTenant(), Name: q.text("name"), Scopes: parameter(q, "scope", auth.ParseKeyScopes).Names(),
 		Expires: q.moment("expires", a.now(), false),
+	}
+	spec.Group = directory.NamedGroup(spec.Tenant, q.text("group"))
+	if _, exists := a.front.Directory.Of(spec.Tenant).Group(spec.Group); !exists && spec.Group != "" && spec.Group != "*" {
+		q.fail("group", "the directory has no group with this id")
 	}
 	if err := cmp.Or(q.check("name"), q.check("scope")); err != nil {
 		return nil, err

@@ -27,6 +27,9 @@ func (a *directoryRoutes) listPeople(q *query) (*PeopleReport, error) {
 		Text: q.text("text"), Cursor: q.text("cursor"), Limit: q.limit(), Inactive: true, Count: true,
 		Budget: directory.NewBudget(q.request.Context()),
 	}
+	if page := q.number("page", directory.MaxPeople); page > 1 {
+		query.Offset = (page - 1) * query.Limit
+	}
 	if err := cmp.Or(q.check(), a.front.Directory.Ready()); err != nil {
 		return nil, err
 	}
@@ -37,7 +40,7 @@ func (a *directoryRoutes) listPeople(q *query) (*PeopleReport, error) {
 	if err != nil {
 		return nil, dirstore.ClientError(err)
 	}
-	if u, err := a.names.user(query.Text, tenant.String()); err == nil && s.Deleted(u) && query.Cursor == "" {
+	if u, err := a.names.user(query.Text, tenant.String()); err == nil && s.Deleted(u) && query.Cursor == "" && query.Offset == 0 {
 		deleted, _ := s.Person(u)
 		page.Items, page.Total = append(page.Items, deleted), page.Total+1
 	}

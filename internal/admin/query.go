@@ -13,10 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/actors"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
 	"rollcall/internal/base/parse"
+	"rollcall/internal/clusterdata"
 	"rollcall/internal/warnings"
 
 	"rollcall/messages"
@@ -229,7 +231,27 @@ func (q *query) user(name string) presence.UserID {
 // unseenWarnings returns a warning for each user or application in the parameters that the cluster has never seen.
 func (q *query) unseenWarnings() []string {
 	ctx := q.request.Context()
-	return append(q.api.unseenWarnings(ctx, q.users...), q.api.unseenApplication(ctx, q.app)...)
+	return append(q.api.unseenByOperator(ctx, q.users...), q.api.unseenApplication(ctx, q.app)...)
+}
+
+// unseenByOperator is like unseenWarnings, but also tells where consent is required. There a read does not reveal who has had a presence.
+func (a *API) unseenByOperator(ctx context.Context, users ...typedUser) (texts []string) {
+	for _, u := range users {
+		if u.id.Tracked() && neverSeen(ctx, a.actors, u.id) {
+			texts = append(texts, warnings.UnknownUser(u.text))
+		}
+		texts = append(texts, a.ambiguityWarnings(ctx, u)...)
+	}
+	return texts
+}
+
+// neverSeen reports whether u has never had a presence.
+func neverSeen(ctx context.Context, system *actors.System, u presence.UserID) bool {
+	data := clusterdata.Of(system)
+	if data.Policies.Get(u.Tenant).Rules.OptIn {
+		return data.History.NeverSeen(ctx, u)
+	}
+	return len(warnings.UnknownAmong(ctx, system, u.Tenant, u)) > 0
 }
 
 func (a *API) unseenWarnings(ctx context.Context, users ...typedUser) (texts []string) {

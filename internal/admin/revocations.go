@@ -16,7 +16,6 @@ import (
 	"rollcall/internal/clusterdata"
 	"rollcall/internal/directory/addresses"
 	"rollcall/internal/replicated/revocation"
-	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -142,11 +141,6 @@ func (a *API) revoke(q *query) (*RevokeReport, error) {
 		return report, nil
 	}
 	report.Warnings = q.unseenWarnings()
-	u := presence.UserID{Tenant: presence.TenantID(r.Tenant), MRI: r.Mri}
-	if len(report.Warnings) == 0 && u.Tracked() && clusterdata.Of(a.actors).History.NeverSeen(q.request.Context(), u) {
-		// The tenant requires consent, so a read does not tell who has had a presence.
-		report.Warnings = []string{warnings.UnknownUser(q.text("user"))}
-	}
 	named, name, _ := parse.User(q.text("user"), presence.TenantID(r.Tenant), true) // a demo user's id is not derived from the name
 	report.UnknownName = len(report.Warnings) > 0 && name != "" && named.MRI == r.Mri
 	return report, nil

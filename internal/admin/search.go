@@ -10,7 +10,6 @@ import (
 	"rollcall/internal/base/parse"
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
-	"rollcall/internal/warnings"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -122,7 +121,7 @@ func (a *directoryRoutes) putFirst(ctx context.Context, report *SearchReport, u 
 	first := FoundPerson{User: u.String()}
 	if p, listed := a.front.Directory.Of(u.Tenant).Person(u); listed {
 		first = foundPerson(&p)
-	} else if !u.Tracked() || len(warnings.UnknownAmong(ctx, a.front.Actors, u.Tenant, u)) > 0 {
+	} else if !u.Tracked() || neverSeen(ctx, a.front.Actors, u) {
 		return
 	}
 	others := slices.DeleteFunc(report.People, func(p FoundPerson) bool { return p.User == first.User })

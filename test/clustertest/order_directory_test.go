@@ -44,9 +44,11 @@ var directoryKinds = []*valueKind{
 	importedPeople.anyOf("CSV import", importPerson(1, true), importPerson(1, true), importPerson(1, false), importPerson(2, true), importPerson(3, false)),
 	importedPeople.inTurn("CSV activation, then deactivation", importPerson(1, false), importPerson(2, true), importPerson(1, false)),
 	importedPeople.inTurn("letting in, then deactivation", importPerson(1, false), letPersonIn, importPerson(2, false)),
+	importedPeople.inTurn("an edit of the title, then of active", importPerson(1, true), editTitle(2), editActive(false)),
 }
 
 var simultaneousKinds = []*valueKind{
+	importedPeople.atOnce("edits of two fields", importPerson(1, true), editActive(false), editTitle(2)),
 	scimPeople.atOnce("SCIM deactivation beside a title", resetPerson(true), setActive(false), setTitle(2)),
 	scimPeople.atOnce("SCIM deletion beside a change", resetPerson(true), deletePerson, renamePerson),
 	profiles.atOnce("own phone beside an own photo", resetProfile, setOwn("phone", "2"), setOwnPhoto),
@@ -212,6 +214,21 @@ func importPerson(title int, active bool) rowWrite {
 		file := fmt.Sprintf("objectId,displayName,title,active,leaving date\n%s,Person %d,%s,%t,%s\n", userGUID(w.user), w.user, valueText(title), active, leaves)
 		return w.callWith(ctx, request{json: file, token: operatorToken}, w.at.admin("/admin/v1/directory/import?groups=none&tenant="+w.tenant), nil, nil)
 	}}
+}
+
+func editsPerson(body string) func(context.Context, *orderWriter) error {
+	return func(ctx context.Context, w *orderWriter) error {
+		path := fmt.Sprintf("/admin/v1/directory/people?user=%s&tenant=%s", userGUID(w.user), w.tenant)
+		return w.callWith(ctx, request{method: http.MethodPatch, json: body, token: operatorToken}, w.at.admin(path), nil, nil)
+	}
+}
+
+func editTitle(title int) rowWrite {
+	return rowWrite{"edit", always(field("title", valueText(title))), editsPerson(fmt.Sprintf(`{"title":%q}`, valueText(title)))}
+}
+
+func editActive(active bool) rowWrite {
+	return rowWrite{"edit", always(activeFields(active)), editsPerson(fmt.Sprintf(`{"active":%t}`, active))}
 }
 
 var letPersonIn = rowWrite{"let in", always(activeFields(true)), func(ctx context.Context, w *orderWriter) error {

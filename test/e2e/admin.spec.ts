@@ -104,6 +104,7 @@ test('a help desk finds out why a person is shown so, and locks them out', { tag
     await page.getByText('What it was sent about').click();
     await expect(region(page, 'Devices').getByRole('row', { name: 'Bob Baker' })).toContainText('Available');
     await expect(region(page, 'Who has received').getByRole('row', { name: 'Bob Baker' })).toContainText(/n3(received|not confirmed)/);
+    await expect(region(page, 'Why this status')).not.toContainText(/InACall|\bYour\b|preferred status/);
     await expect(page.locator('main img')).toHaveCount(0);
     await inspect(page, 'person', 'light');
   });
@@ -208,6 +209,7 @@ test('the page plots the load, and says when a member or its own node does not a
   await expect(member(page, 'n3')).toContainText(/does not answer|dead/);
   await expect(page.getByRole('heading', { level: 1 })).toHaveText('The cluster is degraded');
   await expect(page.getByText('There are no current figures from n3.')).toBeVisible();
+  await expect(region(page, 'Outside systems').getByRole('listitem').filter({ hasText: 'members' })).toContainText('failing');
   await shoot(page, 'admin-degraded');
   await page.getByRole('link', { name: 'What is hot' }).click();
   await expect(page.getByText('Node n3 is missing from this answer')).toBeVisible();

@@ -234,9 +234,11 @@ test('a person joins, marries, falls ill and leaves; a picture of the manual', a
   await field('Name').fill('Mia New');
   await field('Mail address').fill('mia.new@example.com');
   await field('Leaving date').fill(day(30));
-  await confirm('Save');
+  await button('Save').click();
+  await expect(page.getByRole('alert')).toContainText('can sign in only with the mail address mia.new@example.com');
+  await confirm('Save and sign out');
   await expect(page.getByRole('heading', { name: 'Mia New' })).toBeVisible();
-  await shows('They can sign in until');
+  await shows('They can sign in. Their last day is');
   expect([await statusOf('mia.old@example.com'), await statusOf('mia.new@example.com')]).toEqual([401, 200]);
   expect((await node.command('directory', 'export')).match(/Mia (Old|New)/g)).toEqual(['Mia New']);
 
@@ -267,7 +269,8 @@ test('a person joins, marries, falls ill and leaves; a picture of the manual', a
 
   await button('Edit…').click();
   await field('Leaving date').fill(day(-1));
-  await confirm('Save');
+  await button('Save').click();
+  await confirm('Save and sign out');
   await shows('They cannot sign in');
   expect(await statusOf('mia.new@example.com')).toBe(401);
 
@@ -277,6 +280,105 @@ test('a person joins, marries, falls ill and leaves; a picture of the manual', a
   await confirm('Save');
   await expect(page.getByRole('heading', { name: 'Mia Gone' })).toBeVisible();
   expect(await statusOf('mia.gone@example.com')).toBe(401);
+});
+
+async function editZoe(edit: object): Promise<void> {
+  const headers = { Authorization: `Bearer ${tokens.full}`, 'Content-Type': 'application/json' };
+  const init = { method: 'PATCH', body: JSON.stringify(edit), headers };
+  const response = await fetch(`${node.admin}/admin/v1/directory/people?user=zoe@example.com`, init);
+  expect(response.status, await response.text()).toBe(200);
+}
+
+test('the form stores what is typed, asks before a sign-out, and removes, brings back and erases', async () => {
+  await start(true);
+  const dialog = page.getByRole('dialog');
+  const field = (name: string) => dialog.getByLabel(name, { exact: true });
+  const zoe = async () => (await askAdmin('directory/people?user=zoe@example.com')).json() as Promise<object>;
+  await openPerson('zoe@');
+
+  await test.step('a refusal is at its field, and a closed dialog keeps what was typed', async () => {
+    await button('Edit…').click();
+    await field('Title').fill('N/A');
+    await field('Further teams').fill('research, Project X');
+    await field('Leaving date').fill('0027-03-01');
+    await button('Save').click();
+    await expect(dialog.getByRole('alert')).toHaveText('This has the year 27: check it.');
+    await expect(field('Leaving date')).toBeFocused();
+    await inspect('refused');
+    await page.keyboard.press('Escape');
+    await button('Edit…').click();
+    await expect(field('Title')).toHaveValue('N/A');
+  });
+
+  await test.step('another administrator’s edit arrives, and is not undone', async () => {
+    await editZoe({ phone: '999', addGroups: ['Choir'] });
+    await expect(field('Phone')).toHaveValue('999');
+    await editZoe({ office: 'Attic' });
+    await field('Leaving date').fill('2020-03-01');
+    await expect(dialog).toContainText('Their last day is 29 Feb 2020 (UTC).');
+    await button('Save').dblclick();
+    await expect(dialog.getByRole('alert')).toContainText('They are signed out at once');
+    expect(await statusOf('zoe@example.com')).toBe(200);
+    await inspect('question');
+    await confirm('Save and sign out');
+    const groups = ['Choir', 'Project X', 'Research', 'Sales'];
+    expect(await zoe()).toMatchObject({ title: 'N/A', phone: '999', office: 'Attic', active: false, groups });
+  });
+
+  await test.step('a corrected date lets her in again', async () => {
+    await button('Edit…').click();
+    await field('Leaving date').fill('2090-03-01');
+    await confirm('Save');
+    expect(await statusOf('zoe@example.com')).toBe(200);
+    await inspect('entry');
+  });
+
+  await test.step('she is removed, brought back and erased', async () => {
+    await button('Remove from the list…').click();
+    await confirm('Remove');
+    await expect(page.getByRole('heading', { level: 1 })).toHaveText('A removed person');
+    expect(await statusOf('zoe@example.com')).toBe(401);
+    await inspect('removed');
+    await button('Bring back…').click();
+    await field('Name').fill('Zoë Müller');
+    await field('Mail address').fill('zoe@example.com');
+    await button('Save').click();
+    await confirm('Save and let in');
+    expect(await statusOf('zoe@example.com')).toBe(200);
+    await button('Erase their data…').click();
+    await confirm('Erase');
+    await shows(/is erased.*A removed person/);
+    await expect(page.getByRole('main')).not.toContainText('Zoë');
+    expect(await statusOf('zoe@example.com')).toBe(401);
+  });
+});
+
+test('People keeps its page, and a renamed team its display', async () => {
+  await start(true);
+  const rows = Array.from({ length: 120 }, (_, i) => `P${100 + i},p${i}@example.com`);
+  await node.command('directory', 'import', await node.write('more.csv', ['Name,Email', ...rows].join('\n')));
+  await link('People').click();
+  await button('Next').click();
+  await expect(page.getByText('51 to 100 of 123')).toBeInViewport();
+  await page.getByRole('link', { name: 'P190' }).click();
+  await expect(page.getByRole('heading', { name: 'P190' })).toBeVisible();
+  await page.goBack();
+  await expect(page.getByRole('link', { name: 'P190' })).toBeInViewport();
+
+  await page.goto(`${node.admin}/#organisation?section=keys`);
+  await button('Add a wall display…').click();
+  await page.getByPlaceholder('Reception').fill('Hall');
+  await select('Who is shown').selectOption('Research');
+  await confirm('Create the link');
+  await link('People').click();
+  await button('Rename a team…').click();
+  await select('Team').selectOption('Research');
+  await page.getByLabel('New name').fill('Labs');
+  await inspect('rename');
+  await confirm('Rename');
+  await page.goBack();
+  await expect(item('Hall')).toContainText('of the team “Labs”');
+  await inspect('displays');
 });
 
 test('people who match no entry are added, deactivated or corrected', { tag: '@integration' }, async () => {

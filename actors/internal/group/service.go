@@ -66,14 +66,15 @@ type Config struct {
 
 // Service serves the group watches of one gateway.
 type Service struct {
-	env      *env.Env
-	observer *endpoint.Observer
-	rooms    *room.Service
-	limits   func() Limits
-	rows     atomic.Int64 // the sum of the costs of all requests
-	wake     chan struct{}
-	stop     context.CancelFunc
-	running  sync.WaitGroup
+	env       *env.Env
+	observer  *endpoint.Observer
+	rooms     *room.Service
+	limits    func() Limits
+	rows      atomic.Int64 // the sum of the costs of all requests
+	wake      chan struct{}
+	inquiries chan func() // each is called by the goroutine
+	stop      context.CancelFunc
+	running   sync.WaitGroup
 
 	people, memberships atomic.Int64 // the size of tally, for other goroutines
 	refused             condition.Recent[bool]
@@ -112,7 +113,7 @@ type group struct {
 func Start(c Config) *Service {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Service{
-		env: c.Env, observer: c.Observer, limits: c.Limits, wake: make(chan struct{}, 1), stop: stop,
+		env: c.Env, observer: c.Observer, limits: c.Limits, wake: make(chan struct{}, 1), inquiries: make(chan func()), stop: stop,
 		tenants: map[presence.TenantID]*tenant{},
 	}
 	s.rooms = room.NewService(c.Env, c.History, roomPeople{s}, func() int { return c.Limits().Rooms })
@@ -163,6 +164,8 @@ func (s *Service) run(ctx context.Context) {
 			members.Work()
 			s.observer.SetPrompt(!members.Idle())
 			s.poll()
+		case answer := <-s.inquiries:
+			answer()
 		case <-ticks:
 			s.onTick()
 		case <-ctx.Done():

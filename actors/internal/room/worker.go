@@ -51,11 +51,12 @@ type worker struct {
 
 // inbox holds what has arrived since the last call of takeInbox.
 type inbox struct {
-	shares  []*share // those whose requests have changed
-	news    []news
-	states  map[presence.UserID]status
-	readers []*reader
-	lost    *shard.Set // the shards whose actors may have lost this gateway's lists
+	shares    []*share // those whose requests have changed
+	news      []news
+	states    map[presence.UserID]status
+	readers   []*reader
+	inquiries []inquiry
+	lost      *shard.Set // the shards whose actors may have lost this gateway's lists
 }
 
 type news struct {
@@ -143,6 +144,9 @@ func (w *worker) takeInbox(now time.Time) {
 	}
 	for _, x := range in.readers {
 		w.takeReader(x, now)
+	}
+	for _, q := range in.inquiries {
+		q.answer <- w.sightings(q.user)
 	}
 }
 

@@ -39,6 +39,8 @@ type Report struct {
 	Copies     int       `json:"copies"`            // number of nodes that store each user now
 	LastBackup time.Time `json:"lastBackup,omitzero"`
 	Nodes      []Node    `json:"nodes"` // sorted by name
+	// Revision changes with the directories, keys, policies and revocations. A page that polls the report reads them again then.
+	Revision string `json:"revision,omitempty"`
 }
 
 // Reason is one finding about the cluster, with what to do about it.

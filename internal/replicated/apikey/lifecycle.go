@@ -38,6 +38,7 @@ type Spec struct {
 	Name    string
 	Scopes  []string  // names of permissions; the caller has checked that the holder may have them
 	Expires time.Time // zero if the key does not expire
+	Group   string    // see messages.APIKey
 
 	// The remaining fields are set only for a personal key.
 	Owner     string // the user's MRI
@@ -74,7 +75,7 @@ func (s *Spec) newKey(holder presence.UserID, createdMS int64) (key *messages.AP
 	id := idPrefix(holder) + randomText(messages.APIKeyIDRandom-1)
 	secret = id + "-" + randomText(secretRandom)
 	key = &messages.APIKey{
-		Id: id, Tenant: s.Tenant[:], Name: s.Name, Scopes: s.Scopes,
+		Id: id, Tenant: s.Tenant[:], Name: s.Name, Scopes: s.Scopes, Group: s.Group,
 		Owner: s.Owner, OwnerName: s.OwnerName, Issued: s.IssuedMS, Created: createdMS,
 	}
 	key.Hash = key.HashOf(secret)

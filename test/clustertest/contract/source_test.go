@@ -199,6 +199,7 @@ func TestReportsHaveTheFieldsOfTheirTypes(t *testing.T) {
 		admin.DiagnosisReport{}, admin.DigestReport{}, admin.DrainStatus{}, admin.EraseReport{}, admin.ForgetReport{},
 		admin.ReloadReport{}, admin.RevocationsReport{}, admin.RevokeReport{}, admin.TopReport{},
 		admin.PurgeReport{}, admin.KeysReport{}, admin.KeyChangeReport{}, admin.DirectoryReport{}, admin.PreviewReport{}, admin.GroupsReport{}, admin.TenantsReport{}, admin.PersonReport{}, admin.ImportReport{},
+		admin.EditReport{},
 	} {
 		compareType(t, d, schemas.at(reflect.TypeOf(report).Name()), reflect.TypeOf(report))
 	}

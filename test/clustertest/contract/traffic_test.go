@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/gateway/auth/devissuer"
+	"rollcall/internal/directory"
 	"rollcall/internal/testkit"
 )
 
@@ -252,7 +253,7 @@ func operatorRoutes(c *client) {
 		"GET /admin/v1/delivery?user=alice", "GET /admin/v1/devices?user=bob", "GET /admin/v1/connections?kind=events",
 		"DELETE /admin/v1/connections?user=bob&reconnect=true", "PUT /admin/v1/revocations?user=carol&reason=test&issuedBefore=now",
 		"GET /admin/v1/revocations", "DELETE /admin/v1/revocations?user=carol", "POST /admin/v1/erase?user=carol", "POST /admin/v1/purge",
-		"POST /admin/v1/keys?name=wall&scope=read&expires=in+1h", "GET /admin/v1/keys?personal=false", "DELETE /admin/v1/keys?key=wall",
+		"POST /admin/v1/keys?name=wall&scope=read&expires=in+1h&group=*", "GET /admin/v1/keys?personal=false", "DELETE /admin/v1/keys?key=wall",
 		"GET /admin/v1/policy", "PATCH /admin/v1/policy?set=withoutDevice%3Dfalse",
 		"POST /admin/v1/backups?taken=2020-01-31T02:00:00Z", "GET /admin/v1/backups", "GET /admin/v1/backups/part?member=&part=1&of=1",
 		"GET /admin/v1/backup?part=1&of=1", "GET /admin/v1/check", "GET /admin/v1/digests",
@@ -272,6 +273,12 @@ func operatorRoutes(c *client) {
 	}
 	c.call(200, "operator", "PUT /admin/v1/leave?user=zoe@example.com",
 		`{"firstDay":"2020-01-01","lastDay":"`+time.Now().AddDate(0, 0, 3).Format(time.DateOnly)+`","start":"2020-01-01T00:00:00Z","end":"P4D","note":"Ask Bob"}`)
+	c.call(200, "operator", "POST /admin/v1/directory/people?dryRun=false", `{"name":"Yan","externalId":"yan","mail":"yan@example.com","addGroups":["Choir"]}`)
+	c.call(200, "operator", "PATCH /admin/v1/directory/people?user=yan@example.com&dryRun=true", `{"externalId":"yann","expires":"2090-01-01"}`)
+	c.call(400, "operator", "PATCH /admin/v1/directory/people?user=yan@example.com", `{"name":""}`)
+	c.call(200, "operator", "PATCH /admin/v1/directory/groups?group="+directory.GroupID(devissuer.HomeTenant, directory.CSV, "name:choir"), `{"name":"Band"}`)
+	c.call(200, "operator", "GET /admin/v1/directory/list?page=2&limit=1", "")
+	c.call(200, "operator", "DELETE /admin/v1/directory/people?user=yan@example.com&signOut=true", "")
 	next := c.call(200, "operator", "GET /admin/v1/directory/list?limit=1", "")["next"].(string)
 	for _, request := range []string{
 		"GET /admin/v1/directory/list?cursor=" + next,

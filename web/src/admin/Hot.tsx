@@ -14,7 +14,7 @@ const measures: Record<string, [title: string, meaning: string]> = {
   refusals: ['Refusals', 'errors that the caller got'],
   bytes: ['Bytes', 'traffic in both directions'],
   fanout: ['Fan-out', 'a user’s or tenant’s states that went to watchers'],
-  watchers: ['Watchers', 'devices that watch a user now, and for the others their open connections'],
+  watchers: ['Watchers', 'devices that watch a user now outside groups and rooms, and for the others their open connections'],
 };
 
 const kinds = { users: 'Users', applications: 'Applications', tenants: 'Tenants', addresses: 'Addresses' };
@@ -25,7 +25,7 @@ export function Hot() {
   const [by, setBy] = useState('publishes');
   const [minutes, setMinutes] = useState('5');
   const [round, setRound] = useState(0);
-  const answer = useAnswer(async () => ({ ...(await request<Top>('GET', 'top', { by, minutes })), by, asked: Date.now() }), [by, minutes, round]);
+  const answer = useAnswer(async () => ({ ...(await request<Top>('GET', 'top', { by, minutes })), by, asked: Date.now() }), [by, minutes, round], { once: true });
   const top = answer.value;
   const nameOf = useNames(top?.tables.users?.rows?.map(({ id }) => id));
   const titles = Object.values(measures).map(([title]) => title);

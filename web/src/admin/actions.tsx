@@ -3,6 +3,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { Dialog } from '../ui/Dialog.js';
+import { inWords } from './api.js';
 import { Problem } from './parts.js';
 
 export function useAction() {
@@ -13,7 +14,7 @@ export function useAction() {
     setBusy(true);
     setProblem('');
     new Promise((resolve) => resolve(act())) // act may throw
-      .catch((error: Error) => setProblem(error.message))
+      .catch((error: Error) => setProblem(inWords(error)))
       .finally(() => setBusy(false));
   };
   /** Returns a form's handler. */

@@ -10,10 +10,27 @@ const roles: Role[] = ['read', 'helpdesk', 'full'];
 
 /** The node has refused a request. */
 export class Refusal extends Error {
-  constructor(readonly status: number, message: string) {
+  /** `field` is set if the node names the one that has caused it. */
+  constructor(readonly status: number, message: string, readonly field?: string) {
     super(message);
   }
+
+  /** The message without the name of the field or parameter with which it may begin. */
+  get reason(): string {
+    return this.message.replace(/^[\w.[\]]+: /, '');
+  }
 }
+
+/** Returns an error as a sentence. The node's messages begin with the API's name of what it refuses. */
+export function inWords(error: Error): string {
+  if (!(error instanceof Refusal) || error.reason === error.message) return error.message;
+  const words = error.message.split(':')[0]!.replace(/^.*\./, '').replace(/[A-Z]/g, (capital) => ` ${capital.toLowerCase()}`);
+  const subject = `The ${subjects[words] ?? words}`;
+  if (error.reason.startsWith('want ')) return `${subject} must be ${error.reason.slice('want '.length)}.`;
+  return /^(is|has|must|comes|belongs|contains) /.test(error.reason) ? `${subject} ${error.reason}.` : `${error.reason}.`;
+}
+
+const subjects: Record<string, string> = { user: 'person', group: 'team', at: 'time', expires: 'end' };
 
 export interface Session {
   /** Empty in development mode. */
@@ -57,6 +74,9 @@ interface Options {
   body?: Blob;
 }
 
+/** Returns the options of a request with a JSON body. */
+export const json = (value: object): Options => ({ body: new Blob([JSON.stringify(value)], { type: 'application/json' }) });
+
 /** Returns the cluster's time in Unix microseconds, or this computer's if a proxy does not pass the route on. */
 async function clusterTime(): Promise<number> {
   const response = await fetch('v1/time', { cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT) }).catch(() => undefined);
@@ -85,7 +105,7 @@ export async function request<T>(method: string, route: string, query: Query = {
     throw new Error(`The node did not answer${status}.${method === 'GET' ? '' : ' It may have made the change all the same.'}`);
   }
   if (response.status === 401 && token === session.value.token) signOut('The node no longer accepts your token.');
-  throw new Refusal(response.status, body.error.message);
+  throw new Refusal(response.status, body.error.message, body.error.field);
 }
 
 export interface Answer<T> {
@@ -95,17 +115,31 @@ export interface Answer<T> {
   waiting: boolean;
 }
 
-/** Calls `read`, and again when `inputs` change. A failure drops the previous value, so that it cannot be taken for the new one. */
-export function useAnswer<T>(read: (signal: AbortSignal) => Promise<T>, inputs: unknown[]): Answer<T> {
+/** Counts the occasions on which the node may have something else to say. The watch of the cluster's health advances it. */
+export const edition = new Store(0);
+
+/**
+ * Calls `read`, and again when `inputs` change. A failure drops the previous value, so that it cannot be taken for the new one.
+ * Unless `once` is set, the answer then follows the node.
+ */
+export function useAnswer<T>(read: (signal: AbortSignal) => Promise<T>, inputs: unknown[], { once = false } = {}): Answer<T> {
   const [answer, setAnswer] = useState<Answer<T>>({ waiting: true });
   useEffect(() => {
     const abort = new AbortController();
     const { signal } = abort;
+    const ask = (following: boolean) =>
+      read(signal).then(
+        (value) => signal.aborted || setAnswer({ value, waiting: false }),
+        (error: Error) => {
+          // An outage must not close a form in which somebody types. The frame says that the page may be out of date.
+          const outage = following && !(error instanceof Refusal && error.status < 500);
+          if (!signal.aborted && !outage) setAnswer({ error, waiting: false });
+        },
+      );
     setAnswer((previous) => ({ ...previous, waiting: true }));
-    read(signal).then(
-      (value) => signal.aborted || setAnswer({ value, waiting: false }),
-      (error: Error) => signal.aborted || setAnswer({ error, waiting: false }),
-    );
+    let asked: Promise<unknown> = ask(false);
+    const follow = () => (asked = asked.then(() => signal.aborted || ask(true))); // in turn, so that no older answer comes last
+    if (!once) signal.addEventListener('abort', edition.subscribe(() => void follow()));
     return () => abort.abort();
   }, inputs);
   return answer;

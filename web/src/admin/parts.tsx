@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useId } from 'preact/hooks';
-import type { Answer } from './api.js';
+import { inWords, type Answer } from './api.js';
 import type { Gathered } from './reports.js';
 
 export type Tone = 'good' | 'warn' | 'bad' | 'plain';
@@ -44,7 +44,7 @@ export function Missing({ report, consequence = 'is missing from this answer' }:
 
 /** Shows an answer by calling `children`, or that it is awaited, has failed or is incomplete. */
 export function Answered<T extends object>({ answer: { value, error }, children }: { answer: Answer<T>; children(value: T): ComponentChildren }) {
-  if (error) return <Problem>{error.message}</Problem>;
+  if (error) return <Problem>{inWords(error)}</Problem>;
   if (!value) return <p class="muted">One moment…</p>;
   return <><Missing report={value} />{children(value)}</>;
 }

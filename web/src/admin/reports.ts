@@ -11,13 +11,14 @@ export interface Operator {
 
 export interface Health {
   verdict: 'well' | 'degraded' | 'down';
-  reasons: { level: 'note' | 'degraded' | 'down'; text: string; advice: string }[];
+  reasons: { check: string; level: 'note' | 'degraded' | 'down'; text: string; advice: string }[];
   time: string;
   cluster?: string;
   self: string;
   copies: number;
   lastBackup?: string;
   nodes: Member[];
+  revision?: string;
 }
 
 export interface Member {
@@ -108,6 +109,8 @@ export interface Devices extends Gathered {
 export interface Delivery extends Gathered, Change {
   counts: Record<Progress['status'], number>;
   devices: (DeviceName & Progress)[];
+  viewers?: number;
+  views?: (DeviceName & Change & { group?: string; groupName?: string; room?: string })[];
 }
 
 export interface Revocation {

@@ -37,4 +37,11 @@ export const aboutOthers: Texts = {
   fieldPassed: 'This day has passed.',
   statusKept: 'Others see this status until its end, also without a device.',
   historyOff: 'This organisation keeps no history.',
+  view_block: 'They have blocked this colleague.',
+  view_privacy: 'Their organisation hides its people from outsiders.',
+  view_federation: 'Their organisation does not share with the viewer’s.',
+  view_viewerFederation: 'The viewer’s organisation does not share with theirs.',
+  cause_calendar: 'From their calendar',
+  cause_policy: 'The organisation changed its rules',
+  cause_erase: 'Their data was erased',
 };

@@ -32,7 +32,7 @@ const stopFollowing = language.subscribe(apply);
 export function fixEnglish(fixed: Texts): void {
   stopFollowing();
   texts = fixed;
-  if (!locale.startsWith('en')) locale = 'en-GB';
+  locale = 'en-GB'; // the node's own sentences have a 24-hour clock
   document.documentElement.lang = 'en';
 }
 

@@ -1,6 +1,7 @@
 package usercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -50,6 +51,7 @@ func (d *Delivery) draw(w io.Writer, r *admin.DeliveryReport) {
 	case total > 0:
 		display.Line(w, "%s: %s.", display.Quantity(total, "device"), strings.Join(counts, ", "))
 		display.Row(w, "STATUS", "LAG", "USER", "NAME", "ENDPOINT", "DEVICE", "NODE", "WHY")
+	case r.Viewers > 0:
 	case d.Viewer != nil:
 		display.Line(w, "No connected device of %s was found.", *d.Viewer)
 	default:
@@ -59,8 +61,22 @@ func (d *Delivery) draw(w io.Writer, r *admin.DeliveryReport) {
 		display.Row(w, string(x.Status), lagCell(x.LagMS), display.ShortUser(x.User), x.Name, x.Endpoint, x.Device, x.Node, x.Why)
 	}
 	display.LeftOut(w, len(r.Devices), total)
+	drawViews(w, r)
 	display.Warnings(w, r.Warnings)
 	adminapi.PrintMissing(w, r.Missing)
+}
+
+func drawViews(w io.Writer, r *admin.DeliveryReport) {
+	if r.Viewers == 0 {
+		return
+	}
+	display.Line(w, "In a group or a room on %s.", display.Quantity(r.Viewers, "device"))
+	display.Row(w, "SENT", "IN", "USER", "NAME", "ENDPOINT", "DEVICE", "NODE")
+	for _, x := range r.Views {
+		sent := cmp.Or(stateCell(admin.ChangeReport{Availability: x.Availability, Activity: x.Activity}), "only counted")
+		display.Row(w, sent, cmp.Or(x.Room, x.GroupName, "everybody"), display.ShortUser(x.User), x.Name, x.Endpoint, x.Device, x.Node)
+	}
+	display.LeftOut(w, len(r.Views), r.Viewers)
 }
 
 func stateCell(c admin.ChangeReport) string {

@@ -339,6 +339,7 @@ paths:
         - {name: name, in: query, required: true, schema: *string}
         - {name: scope, in: query, required: true, description: "Separated by commas: read, wall, write, sources, changes, policy, directory, scim, connector, or names of an application's permissions.", schema: *string}
         - {name: expires, in: query, description: The time at which the key stops working. The default is never., schema: *string}
+        - {name: group, in: query, description: "The id of the group that a wall display will show, or * for everybody. The list of keys names it. It limits nothing.", schema: *string}
         - &allTenants {name: allTenants, in: query, description: "The key acts in all tenants, and has the tenant *.", schema: *boolean}
         - *tenant
       responses: &keyChanged
@@ -389,6 +390,7 @@ paths:
       parameters:
         - {name: text, in: query, description: A search., schema: *string}
         - {name: cursor, in: query, description: The value of next in the page before., schema: *string}
+        - {name: page, in: query, description: "The number of the page, in place of a cursor.", schema: {type: integer, minimum: 1}}
         - {name: limit, in: query, description: The default is 100., schema: {type: integer, minimum: 1, maximum: 1000}}
         - *tenant
       responses:
@@ -441,16 +443,37 @@ paths:
       summary: Read one person's entry.
       <<: *admin
       parameters: &directoryPerson
-        - {name: user, in: query, required: true, description: "A GUID, a mail address or a user name.", schema: *string}
+        - &listedUser {name: user, in: query, required: true, description: "A GUID, a mail address or a user name.", schema: *string}
         - *tenant
       responses: &directoryEntry
         "200": {description: The entry., content: {application/json: {schema: {$ref: "#/components/schemas/PersonReport"}}}}
         default: *error
+    post:
+      operationId: addDirectoryPerson
+      summary: Add a person. It needs name and the directory's signInField. Somebody who was removed and signed out also needs active.
+      <<: *admin
+      parameters:
+        - &tryEdit {name: dryRun, in: query, description: Change nothing., schema: *boolean}
+        - *tenant
+      requestBody: &personEdit {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/PersonEdit"}}}}
+      responses: &personEdited
+        "200": {description: The entry after the change., content: {application/json: {schema: {$ref: "#/components/schemas/EditReport"}}}}
+        default: *error
+    patch:
+      operationId: editDirectoryPerson
+      summary: Change the fields of a person that the body has. An entry from SCIM or LDAP is refused.
+      <<: *admin
+      parameters: [*listedUser, *tryEdit, *tenant]
+      requestBody: *personEdit
+      responses: *personEdited
     delete:
       operationId: removeDirectoryPerson
       summary: Remove one person's entry, memberships and photo. A deactivation or a leaving date stays in force.
       <<: *admin
-      parameters: *directoryPerson
+      parameters:
+        - *listedUser
+        - {name: signOut, in: query, description: "Also sign the person out, and keep them out.", schema: *boolean}
+        - *tenant
       responses: *directoryEntry
   /admin/v1/directory/let-in:
     post:
@@ -510,6 +533,15 @@ paths:
       parameters: [*tenant]
       responses:
         "200": {description: The groups., content: {application/json: {schema: {$ref: "#/components/schemas/GroupsReport"}}}}
+        default: *error
+    patch:
+      operationId: renameDirectoryGroup
+      summary: Rename a team that a file or an operator has made, and the department of that name of its members. It keeps its id.
+      <<: *admin
+      parameters: [{name: group, in: query, required: true, description: Its id., schema: *string}, *tenant]
+      requestBody: {required: true, content: {application/json: {schema: {type: object, required: [name], properties: {name: *string}}}}}
+      responses:
+        "200": {description: The team., content: {application/json: {schema: {$ref: "#/components/schemas/GroupReport"}}}}
         default: *error
   /admin/v1/directory/export:
     get:

@@ -167,6 +167,7 @@ components:
         message: {type: string, description: For people. It may change.}
         retryAfterMs: {<<: *long, description: Present if waiting helps.}
         users: {<<: *strings, description: The entries of the request's list that caused the refusal. Send it again without them.}
+        field: {type: string, description: "The field that caused the refusal, if an operator edits a person or a team."}
     ErrorResponse: {type: object, required: [error], properties: {error: &error {$ref: "#/components/schemas/Refusal"}}}
     ChangeLine:
       type: object

@@ -217,6 +217,7 @@ components:
         reasons: {type: array, items: {$ref: "#/components/schemas/HealthReason"}, description: The most severe first.}
         copies: {type: integer, description: The number of nodes that store each user now.}
         nodes: {type: array, items: {$ref: "#/components/schemas/HealthNode"}}
+        revision: {type: string, description: "It changes with the directories, keys, policies and revocations."}
     HealthReason:
       type: object
       required: [check, level, text, advice]
@@ -352,6 +353,8 @@ components:
         <<: &state {version: {$ref: "#/components/schemas/Version"}, at: *time, availability: *availability, activity: *activity}
         counts: {type: object, additionalProperties: *int, description: The number of devices with each DeliveryStatus.}
         devices: {type: array, items: {$ref: "#/components/schemas/DeviceDelivery"}}
+        viewers: {type: integer, description: The number of devices that show the user in a group or a room.}
+        views: {type: array, items: {$ref: "#/components/schemas/ViewReport"}, description: "One for each of them, up to the limit."}
         missing: *missing
         warnings: *strings
     DeviceDelivery:
@@ -361,6 +364,17 @@ components:
         <<:
           - &device {node: *string, user: *string, name: *string, endpoint: *string, device: {$ref: "#/components/schemas/Device"}}
           - &progress {status: {$ref: "#/components/schemas/DeliveryStatus"}, why: *string, lagMs: *long}
+    ViewReport:
+      type: object
+      description: It has the status that the device was last sent, or none if the user is outside its window and so only counted.
+      required: [node, user]
+      properties:
+        <<: *device
+        group: {type: string, description: "Its id, or * for everybody."}
+        groupName: *string
+        room: *string
+        availability: *availability
+        activity: *activity
     DevicesReport:
       type: object
       required: [user, devices, missing]
@@ -413,6 +427,7 @@ components:
       properties:
         <<: {id: *string, tenant: *string, name: *string, scopes: *strings, userName: *string, created: *time, expires: *time, revoked: *time}
         user: {type: string, description: The owner of a personal key.}
+        group: {type: string, description: "The id of the group that a wall display was set up to show, or * for everybody."}
         lastUsed: {type: string, format: date-time, description: Later uses within an hour are not recorded.}
     KeysReport:
       type: object
@@ -462,9 +477,10 @@ components:
         chat: {type: string, description: "A link to a chat with a person. {mail} stands for the mail address, and {local} for its part before the @."}
     DirectoryReport:
       type: object
-      required: [tenant, userClaim, enabled, people, inactive, groups, memberships, sources, unmatched]
+      required: [tenant, userClaim, signInField, enabled, people, inactive, groups, memberships, sources, unmatched]
       properties:
         <<: {tenant: *string, userClaim: *string, enabled: *bool, people: *int, inactive: *int, groups: *int, memberships: *int}
+        signInField: {type: string, x-extensible-enum: [mail, userName, externalId], description: The field of an entry that holds the value of the user claim.}
         sources:
           type: array
           items: {type: object, required: [source, people, groups], properties: {source: *string, people: *int, groups: *int}}
@@ -489,6 +505,22 @@ components:
         externalId: *string, groups: *strings, expires: {type: string, description: The leaving date.},
         deleted: {type: boolean, description: Only the lock-out of the entry is left.},
         revoked: {type: boolean, description: An operator has revoked all the person's tokens.}, own: {<<: *strings, description: The fields whose value the person has set.}}
+    PersonEdit:
+      type: object
+      description: A field that is left out keeps its value, and an empty text removes it. A new value of the directory's signInField renames the person.
+      properties:
+        <<: {name: *string, mail: *string, userName: *string, externalId: *string, title: *string, phone: *string, office: *string, timeZone: *string}
+        department: {type: string, description: Its team replaces that of the former department.}
+        expires: {type: string, description: "The leaving date, as 2030-07-01. It is the first day on which the person is out, in their time zone or else in UTC."}
+        active: {type: boolean, description: Only true ends a deactivation.}
+        addGroups: {<<: *strings, description: The names of teams to join. A new name makes a team.}
+        removeGroups: {<<: *strings, description: The names of teams to leave.}
+    EditReport:
+      type: object
+      required: [person]
+      properties:
+        person: {$ref: "#/components/schemas/PersonReport"}
+        renamed: {type: boolean, description: The person gets another user id. The former one can no longer sign in.}
     AdmissionReport:
       type: object
       required: [user, changed]
@@ -571,7 +603,8 @@ components:
       type: object
       required: [groups]
       properties:
-        groups: {type: array, items: {type: object, required: [id, name], properties: {id: *string, name: *string}}}
+        groups: {type: array, items: {$ref: "#/components/schemas/GroupReport"}}
+    GroupReport: {type: object, required: [id, name, source], properties: {id: *string, name: *string, source: *string}}
     TenantsReport:
       type: object
       required: [tenants, url, development]

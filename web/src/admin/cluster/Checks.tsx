@@ -1,7 +1,7 @@
 // The last results of the nodes' outside systems, budgets and stores.
 
 import { Panel, State, type Tone } from '../parts.js';
-import type { Condition, Member } from '../reports.js';
+import type { Condition, Health } from '../reports.js';
 
 const worstFirst: [Condition['level'], Tone][] = [
   ['failing', 'bad'],
@@ -9,9 +9,13 @@ const worstFirst: [Condition['level'], Tone][] = [
   ['ok', 'good'],
 ];
 
-/** Lists each check under its worst result at any node. The verdict's reasons have the causes. */
-export function Checks({ nodes }: { nodes: Member[] }) {
-  const results = nodes.flatMap(({ figures }) => figures?.conditions ?? []);
+/** Lists each check under its worst result at any node, or in the whole cluster. The verdict's reasons have the causes. */
+export function Checks({ health: { nodes, reasons } }: { health: Health }) {
+  const results: Condition[] = [
+    ...nodes.flatMap(({ figures }) => figures?.conditions ?? []),
+    // No node's own check notices that another is dead.
+    ...reasons.map(({ check, level }): Condition => ({ check, level: level === 'note' ? 'warning' : 'failing' })),
+  ];
   const unlisted = new Set(results.map(({ check }) => check));
   if (!unlisted.size) return null;
   return (

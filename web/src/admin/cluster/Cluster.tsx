@@ -31,7 +31,7 @@ export function Cluster({ watch }: { watch: Watch }) {
         )}
       </div>
       {health && <Members health={health} outdated={!!failure} />}
-      {health && !failure && <Checks nodes={health.nodes} />}
+      {health && !failure && <Checks health={health} />}
       {health && <Plots nodes={health.nodes} samples={watch.samples} />}
     </>
   );

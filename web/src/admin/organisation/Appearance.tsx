@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import { useAction } from '../actions.js';
-import { hasRole, request } from '../api.js';
+import { hasRole, json, request } from '../api.js';
 import { Field, FileButton, Save, Section } from './controls.js';
 import { makeLogo } from './logo.js';
 import type { Company, SectionProps } from './tenant.js';
@@ -14,14 +14,14 @@ const chatExamples = {
 };
 
 export function Appearance({ tenant, company, refresh }: SectionProps) {
-  const [saved, setSaved] = useState<Company>();
+  const [saved, setSaved] = useState<{ company: Company; over: Company }>();
   const [changes, setChanges] = useState<Company>();
   const { busy, problem, run, submit } = useAction();
-  const { name = '', logo, chat = '' } = { ...(saved ?? company), ...changes };
+  const before = saved?.over === company ? saved.company : company; // until the company is read again
+  const { name = '', logo, chat = '' } = { ...before, ...changes };
   const change = (more: Company) => setChanges((earlier) => ({ ...earlier, ...more }));
   const save = async () => {
-    const body = new Blob([JSON.stringify(changes)], { type: 'application/json' });
-    setSaved(await request<Company>('PATCH', 'company', { tenant }, { body }));
+    setSaved({ company: await request<Company>('PATCH', 'company', { tenant }, json(changes!)), over: company });
     setChanges(undefined);
     refresh();
   };

@@ -6,6 +6,7 @@ import { ConfirmButton } from '../actions.js';
 import { request, useAnswer } from '../api.js';
 import { count } from '../format.js';
 import { Answered, Missing, Panel } from '../parts.js';
+import { readTeams, type Team } from '../people/entries.js';
 import { useNames } from '../people/names.js';
 import { linkToPerson } from '../place.js';
 import type { Gathered } from '../reports.js';
@@ -19,6 +20,8 @@ interface Key {
   scopes: string[];
   user?: string;
   userName?: string;
+  /** The team that a wall display was set up to show, or * for everybody. */
+  group?: string;
   created: string;
   expires?: string;
   lastUsed?: string;
@@ -44,6 +47,14 @@ const day = (moment: string) => new Date(moment).toLocaleDateString(locale, { da
 function dates({ created, expires, lastUsed }: Key): string {
   const end = expires ? ` · ${Date.parse(expires) < Date.now() ? 'expired' : 'valid until'} ${day(expires)}` : '';
   return `Created ${day(created)} · ${lastUsed ? `last used ${day(lastUsed)}` : 'not used yet'}${end}`;
+}
+
+function purpose({ scopes, group }: Key, teams?: Team[]): string {
+  const may = scopes.map((name) => permissions[name] ?? name).join(', ');
+  if (!group || !teams) return may;
+  if (group === '*') return `${may} of everybody`;
+  const team = teams.find(({ id }) => id === group);
+  return team ? `${may} of the team “${team.name}”` : `${may} of a team that no longer exists. Add a new display.`;
 }
 
 export function Keys(props: SectionProps) {
@@ -103,6 +114,7 @@ function List({
 }) {
   const answer = useAnswer(() => request<{ total: number; keys: Key[] }>('GET', 'keys', { tenant, personal }), [round]);
   const nameOf = useNames(answer.value?.keys.flatMap(({ user }) => user ?? []));
+  const teams = useAnswer(async () => (personal ? [] : readTeams(tenant)), [round]).value;
   const row = (key: Key) => (
     <li key={key.id}>
       <div class="grow">
@@ -113,7 +125,7 @@ function List({
               <bdi>{nameOf(key.user, key.userName)}</bdi>
             </a>
           ) : (
-            key.scopes.map((name) => permissions[name] ?? name).join(', ')
+            purpose(key, teams)
           )}
         </p>
         <p class="muted small">{dates(key)}</p>

@@ -4,6 +4,7 @@ import { Copyable } from '../../ui/Controls.js';
 import { ConfirmButton } from '../actions.js';
 import { request, useAnswer } from '../api.js';
 import { Answered, Missing, Panel } from '../parts.js';
+import { readTeams } from '../people/entries.js';
 import type { Gathered } from '../reports.js';
 import { Field } from './controls.js';
 import { claimWords, isMailClaim, type SectionProps } from './tenant.js';
@@ -32,7 +33,7 @@ type Props = SectionProps & { onEnd: (created?: Created) => void };
 export function NewDisplay({ tenant, site, onEnd }: Props) {
   const create = async (fields: FormData): Promise<Created> => {
     const { name, ...options } = Object.fromEntries(fields) as Record<string, string>;
-    const created = await request<Created>('POST', 'keys', { tenant, name, scope: 'wall' });
+    const created = await request<Created>('POST', 'keys', { tenant, name, scope: 'wall', group: options.team || '*' });
     const query = new URLSearchParams(Object.entries({ key: created.secret, ...options }).filter(([, value]) => value));
     return { ...created, wallLink: `${site.pageUrl}/#board&${query}` };
   };
@@ -65,18 +66,17 @@ export function NewDisplay({ tenant, site, onEnd }: Props) {
 }
 
 function TeamField({ tenant }: { tenant: string }) {
-  const answer = useAnswer(
-    () => request<{ groups: { id: string; name: string }[] }>('GET', 'directory/groups', { tenant }),
-    [],
-  );
+  const answer = useAnswer(() => readTeams(tenant), []);
   return (
     <Answered answer={answer}>
-      {({ groups }) => (
+      {(groups) => (
         <Field label="Who is shown">
           <select name="team">
             <option value="">Everybody</option>
             {groups.map(({ id, name }) => (
-              <option value={id}>{name}</option>
+              <option key={id} value={id}>
+                {name}
+              </option>
             ))}
           </select>
         </Field>

@@ -53,13 +53,14 @@ export function Privacy({ tenant }: SectionProps) {
 }
 
 function Form({ tenant, stored }: { tenant: string; stored: Policy }) {
-  const [saved, setSaved] = useState<Policy>();
+  const [saved, setSaved] = useState<{ policy: Policy; over: Policy }>();
   const [changes, setChanges] = useState<Partial<Policy>>();
   const { busy, problem, submit } = useAction();
-  const before = saved ?? stored;
+  const before = saved?.over === stored ? saved.policy : stored; // until the policy is read again
   const policy = { ...before, ...changes };
   const save = async () => {
-    setSaved(await request<Policy>('PATCH', 'policy', { tenant, set: JSON.stringify(changes) }));
+    const policy = await request<Policy>('PATCH', 'policy', { tenant, set: JSON.stringify(changes) });
+    setSaved({ policy, over: stored });
     setChanges(undefined);
   };
   return (

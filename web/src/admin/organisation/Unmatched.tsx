@@ -115,7 +115,7 @@ function Doubled(props: RowProps) {
               >
                 <p>
                   The entry from the sign-in stays. The listed one comes back with the next import, unless you correct
-                  the file. If it is deactivated, removing it lets that account in again.
+                  the file.
                 </p>
               </ConfirmButton>
             )}

@@ -12,13 +12,26 @@ export function Section({ title, children }: { title: string; children: Componen
   );
 }
 
-export function Field({ label, hint, children }: { label: string; hint?: string; children: ComponentChildren }) {
+interface FieldProps {
+  label: string;
+  hint?: string;
+  /** Why the value is refused. */
+  problem?: string;
+  children: ComponentChildren;
+}
+
+export function Field({ label, hint, problem, children }: FieldProps) {
   return (
     <div class="field">
       <label class="field">
         <span class="label">{label}</span>
         {children}
       </label>
+      {problem && (
+        <p class="refused small" role="alert">
+          {problem}
+        </p>
+      )}
       {hint && <p class="muted small">{hint}</p>}
     </div>
   );

@@ -20,6 +20,8 @@ export interface Stranger {
 export interface Directory {
   tenant: string;
   userClaim: string;
+  /** The field of an entry that holds the value of that claim. */
+  signInField: 'mail' | 'userName' | 'externalId';
   enabled: boolean;
   people: number;
   groups: number;

@@ -47,7 +47,7 @@ export function DeviceList({ user, asked }: Props) {
       request<Connections>('GET', 'connections', { user }), request<Devices>('GET', 'devices', { user, limit: ROWS }),
     ]);
     return { ...devices, connections };
-  }, [asked]);
+  }, [asked], { once: true });
   return (
     <Panel title="Devices">
       <Answered answer={answer}>
@@ -95,14 +95,15 @@ function Watches({ device: { watches, watching, endpoint } }: { device: Devices[
 }
 
 export function Deliveries({ user, asked }: Props) {
-  const answer = useAnswer(() => request<Delivery>('GET', 'delivery', { user, limit: ROWS }), [asked]);
-  const nameOf = useNames(answer.value?.devices.map(({ user }) => user));
+  const answer = useAnswer(() => request<Delivery>('GET', 'delivery', { user, limit: ROWS }), [asked], { once: true });
+  const nameOf = useNames([...(answer.value?.devices ?? []), ...(answer.value?.views ?? [])].map(({ user }) => user));
   return (
     <Panel title="Who has received the last change">
       <Answered answer={answer}>
         {(delivery) => {
-          const { devices, counts, missing } = delivery;
+          const { devices, counts, viewers, missing } = delivery;
           const total = Object.values(counts).reduce((a, b) => a + b, 0);
+          if (!total && viewers) return <Views delivery={delivery} nameOf={nameOf} />;
           if (!total) return <p class="muted">Nobody watches this person{missing?.length ? ' at the nodes that answered' : ''}.</p>;
           return (
             <>
@@ -118,10 +119,32 @@ export function Deliveries({ user, asked }: Props) {
                 ))}
               </Table>
               {total > devices.length && <p class="muted small">These are the first {devices.length}. Devices that lack the change come first.</p>}
+              {!!viewers && <Views delivery={delivery} nameOf={nameOf} />}
             </>
           );
         }}
       </Answered>
     </Panel>
+  );
+}
+
+/** The devices that show the person in a group or a room. They confirm no single change. */
+function Views({ delivery: { viewers = 0, views = [] }, nameOf }: { delivery: Delivery; nameOf(user: string, fallback?: string): string }) {
+  return (
+    <>
+      <p>{counted(viewers, 'device')} {viewers === 1 ? 'has' : 'have'} this person in a team’s list or in a room.</p>
+      <Table label="Lists and rooms" columns={['Viewer', 'Shown in', 'Last sent', 'Device', 'Node']}>
+        {views.map((view) => (
+          <tr>
+            <td><a href={linkToPerson(view.user)}><bdi>{nameOf(view.user, view.name)}</bdi></a></td>
+            <td><bdi>{view.room ? `Room ${view.room}` : (view.groupName ?? 'Everybody')}</bdi></td>
+            <td>{view.availability ? <Shown change={view} /> : <span class="muted">Only counted</span>}</td>
+            <td><Device device={view} /></td>
+            <td>{view.node}</td>
+          </tr>
+        ))}
+      </Table>
+      {viewers > views.length && <p class="muted small">These are the first {views.length}.</p>}
+    </>
   );
 }

@@ -9,7 +9,8 @@ import { statusText } from '../../people/status.js';
 import { Sign } from '../../ui/Avatar.js';
 import { optional, sourceName, sourceSays, summary } from '../../why/sentences.js';
 import { Timeline } from '../../why/Timeline.js';
-import { request, useAnswer } from '../api.js';
+import { inWords, request, useAnswer } from '../api.js';
+import { Tick } from '../organisation/controls.js';
 import { Panel, Problem } from '../parts.js';
 import type { Person } from '../reports.js';
 import { personName, search } from './names.js';
@@ -35,25 +36,26 @@ export function Explained({ user, asked }: { user: string; asked: number }) {
     const viewer = viewerText ? await findViewer(viewerText) : undefined;
     const query = { user, viewer: viewer?.user, at: at && new Date(at).toISOString(), tz: Intl.DateTimeFormat().resolvedOptions().timeZone };
     return { explanation: await request<Explanation>('GET', 'explain', query), past: !!at, viewer };
-  }, [at, viewerText, asked]);
+  }, [at, viewerText, asked], { once: true });
+  const [exact, setExact] = useState(false); // the node's own sentences have keys and the API's names
   const history = useRef<Explanation | undefined>(undefined); // outlasts a refused question, so that another moment can be picked
   history.current = value?.explanation ?? history.current;
   return (
-    <Panel title="Why this status">
+    <Panel title="Why this status" tools={<Tick checked={exact} onChange={setExact}>Technical details</Tick>}>
       <div class="explained" aria-busy={waiting}>
         <div class="answer">
           <Sign presence={value?.explanation.presence} />
           <div id="why-summary" aria-live="polite">
             <p>{value ? summary(value.explanation, value.past) : error ? 'There is no explanation.' : t('asking')}</p>
-            {value && <p class="muted exact">{value.explanation.summary}</p>}
+            {value && exact && <p class="muted exact">{value.explanation.summary}</p>}
           </div>
         </div>
         <div class="reasons">
-          {error && <Problem>{error.message}</Problem>}
-          {value && <Reasons {...value} />}
+          {error && <Problem>{inWords(error)}</Problem>}
+          {value && <Reasons {...value} exact={exact} />}
           <Question at={at} viewer={viewerText} onAsk={(at, viewer) => (setAt(at), setViewerText(viewer))} />
         </div>
-        {history.current && <Timeline explanation={history.current} at={at} causeOf={({ cause }) => cause} onPick={setAt} />}
+        {history.current && <Timeline explanation={history.current} at={at} causeOf={exact ? ({ cause }) => cause : undefined} onPick={setAt} />}
       </div>
     </Panel>
   );
@@ -83,14 +85,14 @@ function said({ until, ...source }: ExplainedSource): string {
   return [sourceSays(source) || source.said, until && t('until', { time: when(until) })].filter(Boolean).join(', ');
 }
 
-function Reasons({ explanation: { next, viewer: view, warnings, sources }, past, viewer }: Explaining) {
+function Reasons({ explanation: { next, viewer: view, warnings, sources }, past, viewer, exact }: Explaining & { exact: boolean }) {
   return (
     <>
       {warnings.map((warning) => <p class="stale">{warning}</p>)}
       {viewer && view && (
         <div id="why-view">
           <p class="label"><Sign presence={view.presence} /> {t('viewerSees', { name: personName(viewer), status: statusText(view.presence) })}</p>
-          <p class="muted sentence">{view.reason}</p>
+          <p class="muted sentence">{exact ? view.reason : optional(`view_${view.rule}`)}</p>
         </div>
       )}
       {sources.length > 0 && (
@@ -101,7 +103,7 @@ function Reasons({ explanation: { next, viewer: view, warnings, sources }, past,
               <li data-outcome={source.outcome}>
                 <div>
                   <p><span class="label">{sourceName(source, undefined)}</span> {said(source)}</p>
-                  <p class="muted small sentence">{source.reason} ({source.name})</p>
+                  {exact && <p class="muted small sentence">{source.reason} ({source.name})</p>}
                 </div>
                 <span class="outcome">{optional(`outcome_${source.outcome}`) || 'Ended'}</span>
               </li>
@@ -112,7 +114,7 @@ function Reasons({ explanation: { next, viewer: view, warnings, sources }, past,
       <div>
         <h3>{t(past ? 'whatFollowed' : 'whatNext')}</h3>
         {next
-          ? <p><Sign presence={next} /> {t('statusAt', { status: statusText(next), time: when(next.at) })} <span class="muted">({next.cause})</span></p>
+          ? <p><Sign presence={next} /> {t('statusAt', { status: statusText(next), time: when(next.at) })} <span class="muted sentence">{exact ? next.cause : optional(`cause_${next.kind}`)}</span></p>
           : <p>{t(past ? 'nothingFollowed' : 'nothingNext')}</p>}
       </div>
     </>

@@ -1,122 +1,214 @@
-// The form in which an operator adds or edits a person.
+// The form in which an operator adds or edits a person. It sends only what was changed, and the other fields follow the node.
 
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { allZones, currentName, zoneText } from '../../language/zones.js';
-import { ConfirmButton } from '../actions.js';
-import { claimWords, type Directory } from '../organisation/tenant.js';
-import { columns, importRow, teamsCell, type Entry, type FieldName } from './entries.js';
+import { Dialog } from '../../ui/Dialog.js';
+import { useAction } from '../actions.js';
+import { Refusal, request, useAnswer } from '../api.js';
+import { Field, Tick } from '../organisation/controls.js';
+import type { Directory } from '../organisation/tenant.js';
+import { labels, readTeams, sendEdit, type Edit, type Entry, type FieldName, type Texts } from './entries.js';
+import { hasCome, lastDayText, zoneOf } from './leaving.js';
+import { questionOf, type Question } from './questions.js';
+import { splitTeams, TeamsField } from './TeamsField.js';
 
-export const labels: Record<FieldName, string> = {
-  name: 'Name',
-  mail: 'Mail address',
-  userName: 'User name',
-  externalId: 'Id at the sign-in provider',
-  title: 'Title',
-  department: 'Department',
-  phone: 'Phone',
-  office: 'Office',
-  timeZone: 'Time zone',
-  expires: 'Leaving date',
-  groups: 'Teams',
-};
+/** What the operator has entered. */
+interface Draft {
+  texts: Texts;
+  furtherTeams: string;
+  leaving: string[];
+  /** Somebody whose leaving date has come stays out although the date is corrected. */
+  keepOut: boolean;
+}
 
-const hints: Partial<Record<FieldName, string>> = {
-  expires: 'From the start of this day they cannot sign in.',
-  groups: 'Separate teams with semicolons.',
-};
-
-const signInFields: Record<string, FieldName> = { 'mail address': 'mail', 'user name': 'userName' };
+const untouched: Draft = { texts: {}, furtherTeams: '', leaving: [], keepOut: false };
 
 /** Returns the value that the list has. One that the person has set is not the list's. */
-function valueOf(field: FieldName, entry?: Entry): string {
-  if (!entry || entry.own?.includes(field)) return '';
-  if (field === 'groups') return teamsCell(entry.groups).replace(/;$/, '');
-  return field === 'expires' ? (entry.expires ?? '').slice(0, 10) : (entry[field] ?? '');
+function storedValue(field: FieldName, entry?: Entry): string {
+  const value = entry?.own?.includes(field) ? '' : (entry?.[field] ?? '');
+  return field === 'expires' ? value.slice(0, 10) : value;
 }
 
 interface Props {
+  label: string;
   directory: Directory;
   /** Is missing for a new person. */
   entry?: Entry;
-  /** Gets the value by which the saved person is found, or nothing if the operator cancels. */
-  onEnd: (saved?: string) => void;
+  /** Gets the saved person, or nothing if the dialog is closed without that. */
+  onEnd: (saved?: Entry) => void;
 }
 
-export function EditButton({ directory, entry, onEnd }: Props) {
-  const signIn = signInFields[claimWords(directory.userClaim)] ?? 'externalId';
-  const fields = (Object.keys(columns) as FieldName[]).filter((field) =>
-    field === 'externalId' ? field === signIn && !entry : field !== 'userName' || field === signIn,
-  );
-  const save = async (form: FormData) => {
-    const typed = (field: FieldName) => ((form.get(field) as string | null) ?? '').trim();
-    const changed = fields.filter((field) => field === signIn || typed(field) !== valueOf(field, entry));
-    const cells = Object.fromEntries(changed.map((field) => [columns[field], typed(field)]));
-    if (changed.includes('groups') || changed.includes('department'))
-      cells.Groups = `${typed('groups') || (entry ? '' : teamsCell([typed('department')]))};`;
-    if (changed.includes('expires') && !entry?.own?.includes('timeZone')) cells['Time zone'] = typed('timeZone');
-    await importRow(directory.tenant, entry?.user, cells);
-    return typed('mail') || typed('name');
+/** A button that opens the form. What was typed outlasts a closed dialog, until it is saved or cancelled. */
+export function EditButton({ label, onEnd, ...props }: Props) {
+  const [open, setOpen] = useState(false);
+  const [draft, setDraft] = useState(untouched);
+  const close = (saved?: Entry) => {
+    setOpen(false);
+    onEnd(saved);
   };
-  const signInHint = entry
-    ? 'They sign in with this. Change it only together with their account.'
-    : 'They sign in with this.';
+  const finish = (saved?: Entry) => {
+    setDraft(untouched);
+    close(saved);
+  };
   return (
-    <ConfirmButton
-      harmless
-      label={entry ? 'Edit' : 'Add a person'}
-      title={entry ? `Edit ${entry.name}` : 'Add a person'}
-      verb="Save"
-      act={save}
-      onEnd={onEnd}
-    >
+    <>
+      <button aria-haspopup="dialog" onClick={() => setOpen(true)}>
+        {label}…
+      </button>
+      {open && (
+        <Dialog id="confirm" title={props.entry ? `Edit ${props.entry.name}` : label} onClose={() => close()}>
+          <Form {...props} draft={draft} onDraft={setDraft} onEnd={finish} />
+        </Dialog>
+      )}
+    </>
+  );
+}
+
+type FormProps = Omit<Props, 'label'> & { draft: Draft; onDraft: (change: (draft: Draft) => Draft) => void };
+
+function Form({ directory: { tenant, signInField }, entry, draft, onDraft, onEnd }: FormProps) {
+  const teams = useAnswer(() => readTeams(tenant), []).value;
+  const { busy, problem, submit } = useAction();
+  const [refusal, setRefusal] = useState<Refusal>();
+  const [question, setQuestion] = useState<Question>();
+  const form = useRef<HTMLFormElement>(null);
+  useEffect(
+    () => form.current!.querySelector<HTMLElement>('[aria-invalid=true], [role=alert]')?.focus(),
+    [refusal, question],
+  );
+
+  const fields = (Object.keys(labels) as FieldName[]).filter(
+    (field) => field === signInField || entry?.[field] || (field !== 'userName' && field !== 'externalId'),
+  );
+  const valueOf = (field: FieldName) => draft.texts[field] ?? storedValue(field, entry);
+  const problemOf = (...names: string[]) =>
+    names.includes(refusal?.field ?? '') ? `This ${refusal!.reason}.` : undefined;
+  const change = (more: (draft: Draft) => Partial<Draft>) => {
+    setQuestion(undefined);
+    onDraft((earlier) => ({ ...earlier, ...more(earlier) }));
+  };
+  const zone = valueOf('timeZone') || 'UTC';
+  const returns =
+    !!entry && !entry.active && hasCome(entry.expires, zoneOf(entry)) && !hasCome(valueOf('expires'), zone);
+
+  const editOf = async (): Promise<Edit> => ({
+    ...Object.fromEntries(fields.filter((f) => valueOf(f) !== storedValue(f, entry)).map((f) => [f, valueOf(f)])),
+    active: (returns && !draft.keepOut) || undefined,
+    addGroups: splitTeams(draft.furtherTeams, teams ?? (await readTeams(tenant))),
+    removeGroups: draft.leaving,
+  });
+  const save = async () => {
+    const edit = question?.edit ?? (await editOf());
+    if (!question) {
+      const asked = questionOf(edit, await sendEdit(tenant, entry?.user, edit, true), signInField, entry);
+      if (asked) return setQuestion(asked);
+    }
+    const { person } = await sendEdit(tenant, entry?.user, edit);
+    if (!entry && edit.active && person.revoked) await request('DELETE', 'revocations', { user: person.user });
+    onEnd(person);
+  };
+  const trySave = () => {
+    setRefusal(undefined);
+    return save().catch((error: Error) => {
+      setQuestion(undefined);
+      if (!(error instanceof Refusal) || ![...fields, 'addGroups', 'removeGroups'].includes(error.field ?? ''))
+        throw error;
+      setRefusal(error);
+    });
+  };
+
+  const hintOf = (field: FieldName) => {
+    if (entry?.own?.includes(field)) return `They have set “${entry[field]}”. A value here replaces that.`;
+    if (field === 'expires') return leavingHint(draft.texts.expires ?? entry?.expires, zone);
+    if (field !== signInField) return undefined;
+    return entry ? 'They sign in with this. Change it only together with their account.' : 'They sign in with this.';
+  };
+  return (
+    <form ref={form} class="stack" onSubmit={submit(trySave)}>
       <div class="columns">
         {fields.map((field) => (
-          <Input
-            field={field}
-            entry={entry}
-            required={field === 'name' || (field === signIn && (!entry || !!valueOf(field, entry)))}
-            hint={field === signIn ? signInHint : hints[field]}
-          />
+          <Field key={field} label={labels[field]} hint={hintOf(field)} problem={problemOf(field)}>
+            <Input
+              field={field}
+              value={valueOf(field)}
+              required={field === 'name' || (field === signInField && !entry)}
+              invalid={refusal?.field === field}
+              onInput={(value) => change(({ texts }) => ({ texts: { ...texts, [field]: value } }))}
+            />
+          </Field>
         ))}
+        <TeamsField
+          teams={teams ?? []}
+          current={entry?.groups ?? []}
+          leaving={draft.leaving}
+          typed={draft.furtherTeams}
+          problem={problemOf('addGroups', 'removeGroups')}
+          onLeaving={(leaving) => change(() => ({ leaving }))}
+          onTyped={(furtherTeams) => change(() => ({ furtherTeams }))}
+        />
       </div>
+      {returns && (
+        <Tick checked={!draft.keepOut} onChange={(letIn) => change(() => ({ keepOut: !letIn }))}>
+          Make them active again. They were deactivated when their leaving date came.
+        </Tick>
+      )}
       {entry && <p class="muted small">A later import replaces the fields for which its file has a column.</p>}
-    </ConfirmButton>
+      {problem}
+      {question && (
+        <p class="stale" role="alert" tabIndex={-1}>
+          {question.texts.join(' ')}
+        </p>
+      )}
+      <div class="actions">
+        <button type="button" onClick={() => (question ? setQuestion(undefined) : onEnd())}>
+          {question ? 'Not yet' : 'Cancel'}
+        </button>
+        <button
+          class={question ? 'primary danger' : 'primary'}
+          aria-disabled={busy}
+          // The second click of a double click on Save is no answer to the question.
+          onClick={(event) => event.detail > 1 && event.preventDefault()}
+        >
+          {question?.verb ?? 'Save'}
+        </button>
+      </div>
+    </form>
   );
 }
 
-function Input({
-  field,
-  entry,
-  required,
-  hint,
-}: {
+function leavingHint(expires: string | undefined, zone: string): string {
+  const meaning = 'The first day on which they cannot sign in.';
+  // While the year is typed, the field has days that cannot be formatted.
+  if (!expires || !/^[12]\d{3}-/.test(expires)) return `${meaning} Their last day is the one before.`;
+  return `${meaning} Their last day is ${lastDayText(expires)} (${zone}).`;
+}
+
+interface InputProps {
   field: FieldName;
-  entry?: Entry;
+  value: string;
   required: boolean;
-  hint?: string;
-}) {
-  const value = valueOf(field, entry);
-  const own = entry?.own?.includes(field) && `They have set “${entry[field] as string}”. A value here replaces that.`;
-  const note = own || hint;
+  invalid: boolean;
+  onInput: (value: string) => void;
+}
+
+function Input({ field, value, required, invalid, onInput }: InputProps) {
+  const common = {
+    name: field,
+    'aria-invalid': invalid,
+    onInput: (event: Event) => onInput((event.currentTarget as HTMLInputElement).value),
+  };
+  if (field === 'expires') return <input {...common} type="date" value={value} />;
+  if (field !== 'timeZone') return <input {...common} autocomplete="off" required={required} value={value} />;
   return (
-    <div class="field">
-      <label class="field">
-        <span class="label">{labels[field]}</span>
-        {field === 'timeZone' ? (
-          <select name={field}>
-            {allZones(value).map((zone) => (
-              <option value={zone === currentName(value) ? value : zone} selected={zone === currentName(value)}>
-                {zoneText(zone) || 'Not set'}
-              </option>
-            ))}
-            {value && <option value="">Not set</option>}
-          </select>
-        ) : field === 'expires' ? (
-          <input name={field} type="date" defaultValue={value} />
-        ) : (
-          <input name={field} autocomplete="off" required={required} defaultValue={value} />
-        )}
-      </label>
-      {note && <p class="muted small">{note}</p>}
-    </div>
+    <select {...common} value={value}>
+      <option value="">Not set</option>
+      {allZones(value)
+        .filter(Boolean)
+        .map((zone) => (
+          <option key={zone} value={zone === currentName(value) ? value : zone}>
+            {zoneText(zone)}
+          </option>
+        ))}
+    </select>
   );
 }

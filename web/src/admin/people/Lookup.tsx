@@ -74,10 +74,10 @@ function Results({ asked, chosen }: { asked: { text: string; tenant: string }; c
   const answer = useAnswer(() => search(asked.text, asked.tenant), [asked]);
   const people = answer.value?.people ?? [];
   const severalTenants = new Set(people.map(({ user }) => tenantOf(user))).size > 1;
+  const only = !answer.waiting && people.length === 1 ? people[0]!.user : undefined;
   useEffect(() => {
-    const [only, other] = answer.value?.people ?? [];
-    if (only && !other) location.hash = linkToPerson(only.user);
-  }, [answer.value]);
+    if (only) location.hash = linkToPerson(only);
+  }, [only]);
   return (
     <>
       <div aria-live="polite">

@@ -3,22 +3,26 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Initials } from '../../ui/Avatar.js';
 import { ConfirmButton } from '../actions.js';
-import { hasRole, request, useAnswer } from '../api.js';
+import { hasRole, Refusal, request, useAnswer } from '../api.js';
+import { shortID } from '../format.js';
 import type { Directory } from '../organisation/tenant.js';
 import { Answered, Missing, Panel, State } from '../parts.js';
-import { linkToEntry, linkToPerson } from '../place.js';
+import { lastList, linkToEntry, linkToPeople, linkToPerson } from '../place.js';
 import type { Gathered } from '../reports.js';
 import { Absences } from './Absences.js';
-import { dayText, ownerOf, setActive, type Entry, type FieldName } from './entries.js';
-import { EditButton, labels } from './Form.js';
+import { dayText, labels, nameOf, ownerOf, setActive, type Entry, type FieldName } from './entries.js';
+import { EditButton } from './Form.js';
+import { hasCome, lastDayText, zoneOf } from './leaving.js';
 import { tenantOf } from './names.js';
+import { Removal } from './Removal.js';
 
 const isOut = ({ active, revoked }: Entry) => !active || !!revoked;
 
 /** Says whether a person can sign in, if that needs a word. */
 export function Standing({ entry }: { entry: Entry }) {
+  if (entry.deleted) return <State tone="bad">Removed</State>;
   if (isOut(entry)) return <State tone="bad">{entry.revoked ? 'Locked out' : 'Deactivated'}</State>;
-  if (entry.expires) return <State tone="warn">Leaves on {dayText(entry.expires)}</State>;
+  if (entry.expires) return <State tone="warn">Last day {lastDayText(entry.expires)}</State>;
   return entry.source === 'claims' ? <State tone="plain">Known from sign-in</State> : null;
 }
 
@@ -32,31 +36,41 @@ export function Person({ user }: { user: string }) {
     ]);
     return { entry, directory };
   }, [asked]);
-  const refresh = () => setAsked(asked + 1);
+  const [news, setNews] = useState<string>();
+  const refresh = (news?: string) => {
+    setNews(news);
+    setAsked((count) => count + 1);
+  };
   // A new mail address or user name gives the person a new id.
-  const onEdited = (saved?: string) =>
-    request<Entry>('GET', 'directory/people', { user })
-      .catch(() => undefined)
-      .then(async (entry) => {
-        if (entry && (entry.active || entry.source !== 'claims' || !saved)) return refresh(); // a leaver's former id stays listed
-        const found = await request<{ people: Entry[] }>('GET', 'directory/list', { tenant, text: saved, limit: 1 });
-        if (found.people[0]?.user === user) return refresh();
-        location.replace(found.people[0] ? linkToEntry(found.people[0].user) : '#people');
-      });
+  const onEdited = (saved?: Entry) =>
+    saved && saved.user !== user ? location.replace(linkToEntry(saved.user)) : refresh();
+  const notice = useRef<HTMLParagraphElement>(null);
+  useLayoutEffect(() => notice.current?.focus(), [news]); // the button that had the focus is gone
+  const unlisted = answer.error instanceof Refusal && answer.error.status === 400;
   return (
     <div class="stack">
-      <a class="small" href={`#people?tenant=${tenant}`}>
+      <a class="small" href={lastList.link?.startsWith(linkToPeople(tenant)) ? lastList.link : linkToPeople(tenant)}>
         All people
       </a>
-      <Answered answer={answer}>
-        {({ entry, directory }) => (
-          <>
-            <Details entry={entry} directory={directory} onEdited={(saved) => void onEdited(saved).catch(refresh)} />
-            {hasRole('full') && !isOut(entry) && <Absences entry={entry} />}
-            <SignInPanel entry={entry} onChange={refresh} />
-          </>
-        )}
-      </Answered>
+      {news && (
+        <p ref={notice} class="news" role="status" tabIndex={-1}>
+          {news}
+        </p>
+      )}
+      {unlisted ? (
+        <p class="card panel">This person is not on the list.</p>
+      ) : (
+        <Answered answer={answer}>
+          {({ entry, directory }) => (
+            <>
+              <Details entry={entry} directory={directory} onEdited={onEdited} />
+              {hasRole('full') && !isOut(entry) && <Absences key={entry.user} entry={entry} />}
+              <SignInPanel entry={entry} onChange={() => refresh()} />
+              {hasRole('full') && <Removal entry={entry} onEnd={refresh} />}
+            </>
+          )}
+        </Answered>
+      )}
     </div>
   );
 }
@@ -68,27 +82,30 @@ function Details({
 }: {
   entry: Entry;
   directory: Directory;
-  onEdited: (saved?: string) => void;
+  onEdited: (saved?: Entry) => void;
 }) {
   const heading = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => heading.current!.focus(), []);
   const owner = ownerOf(entry);
-  const values = { ...entry, groups: entry.groups.join(', '), expires: entry.expires && dayText(entry.expires) };
+  const values = { ...entry, expires: entry.expires && dayText(entry.expires) };
   const shown = (Object.keys(labels) as FieldName[]).filter((field) => field !== 'name' && values[field]);
   return (
     <div class="card panel">
       <div class="profile">
         <span class="face">
-          <Initials name={entry.name} />
+          <Initials name={entry.deleted ? '?' : entry.name} />
         </span>
         <div>
           <h1 ref={heading} tabIndex={-1}>
-            <bdi>{entry.name}</bdi>
+            <bdi>{nameOf(entry)}</bdi>
           </h1>
           <Standing entry={entry} />
         </div>
         <div class="line wrap">
-          {hasRole('full') && !owner && <EditButton directory={directory} entry={entry} onEnd={onEdited} />}
+          {hasRole('full') && entry.deleted && <EditButton label="Bring back" directory={directory} onEnd={onEdited} />}
+          {hasRole('full') && !entry.deleted && !owner && (
+            <EditButton label="Edit" directory={directory} entry={entry} onEnd={onEdited} />
+          )}
           {hasRole('full') && entry.hasPhoto && (
             <ConfirmButton
               label="Remove the photo"
@@ -114,7 +131,20 @@ function Details({
             </dd>
           </div>
         ))}
+        {entry.groups.length > 0 && (
+          <div>
+            <dt class="muted small">Teams</dt>
+            {entry.groups.map((name) => (
+              <dd key={name}>
+                <bdi>{name}</bdi>
+              </dd>
+            ))}
+          </div>
+        )}
       </dl>
+      {entry.deleted && (
+        <p class="muted">The list keeps only their id, {shortID(entry.user)}, so that they stay locked out.</p>
+      )}
       {owner && <p class="muted">These fields come from {owner}. Change them there.</p>}
       <a href={linkToPerson(entry.user)}>Why they are shown as they are, and their devices</a>
     </div>
@@ -123,7 +153,8 @@ function Details({
 
 function SignInPanel({ entry, onChange }: { entry: Entry; onChange: () => void }) {
   const [outcome, setOutcome] = useState<Gathered>();
-  const { user, name, active, deleted, revoked, expires } = entry;
+  const { user, active, deleted, revoked, expires } = entry;
+  const name = deleted ? 'this person' : entry.name;
   const owner = ownerOf(entry);
   const unlists = hasRole('full') && !owner;
   const lockOut = async () => {
@@ -170,7 +201,12 @@ function SignInPanel({ entry, onChange }: { entry: Entry; onChange: () => void }
               act={letIn}
               onEnd={onEnd}
             >
-              <p>They can sign in, and colleagues see them. A leaving date that has come is removed.</p>
+              <p>They can sign in, and colleagues see them{deleted && ' once they have'}.</p>
+              {expires && (
+                <p>
+                  Their leaving date, {dayText(expires)}, {hasCome(expires, zoneOf(entry)) ? 'is removed' : 'stays'}.
+                </p>
+              )}
               {owner && !active && <p>If {owner} has them as inactive, it deactivates them again.</p>}
             </ConfirmButton>
           )
@@ -185,7 +221,7 @@ function SignInPanel({ entry, onChange }: { entry: Entry; onChange: () => void }
             onEnd={() => onEnd()}
           >
             <p>
-              They can sign in after {dayText(expires)} too. A date from LDAP comes back unless it is removed there.
+              They can sign in after {lastDayText(expires)} too. A date from LDAP comes back unless it is removed there.
             </p>
           </ConfirmButton>
         )}
@@ -198,6 +234,10 @@ function standingText(entry: Entry): string {
   const { active, revoked, expires } = entry;
   if (revoked) return 'They cannot sign in, because an administrator has locked them out.';
   if (entry.deleted) return 'They cannot sign in. Their entry is deleted, and only its lock-out remains.';
+  if (expires && hasCome(expires, zoneOf(entry)))
+    return `They cannot sign in. Their last day was ${lastDayText(expires)}.`;
   if (!active) return `They cannot sign in, because ${ownerOf(entry) ?? 'your list'} has them as inactive.`;
-  return expires ? `They can sign in until ${dayText(expires)} begins.` : 'They can sign in.';
+  return expires
+    ? `They can sign in. Their last day is ${lastDayText(expires)} (${zoneOf(entry)}).`
+    : 'They can sign in.';
 }

@@ -1,4 +1,4 @@
-// Everything about one person. It is read once and on request, because each reading is recorded in the audit log.
+// Everything about one person. The diagnosis is read on request and when the entry changes, because each reading is recorded in the audit log.
 
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Initials } from '../../ui/Avatar.js';
@@ -13,7 +13,14 @@ import { lookUp, personName } from './names.js';
 export function Profile({ user }: { user: string }) {
   const [asked, setAsked] = useState(Date.now);
   const refresh = () => setAsked(Date.now());
-  const person = useAnswer(() => lookUp(user), [asked]).value?.people[0] ?? { user };
+  const found = useAnswer(() => lookUp(user), [asked]).value;
+  const person = found?.people[0] ?? { user };
+  const listed = useRef<string | undefined>(undefined);
+  useLayoutEffect(() => {
+    const now = found && JSON.stringify(person);
+    if (now && listed.current && now !== listed.current) refresh(); // as after an erasure
+    listed.current = now ?? listed.current;
+  }, [found]);
   const name = personName(person);
   const heading = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => heading.current!.focus(), []);

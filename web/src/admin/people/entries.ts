@@ -1,26 +1,25 @@
-// People's entries in the directory. A change is imported as a file of one row, so the rules of every import apply to it.
+// People's entries in the directory, and the requests that change them.
 
-import { request } from '../api.js';
-import { shortID } from '../format.js';
+import { json, request } from '../api.js';
 import { tenantOf } from './names.js';
 
-/** The fields that can be edited, each with its column in an export. */
-export const columns = {
-  name: 'Display name',
-  mail: 'Mail',
+/** The fields that hold one text, in the order of the form. */
+export const labels = {
+  name: 'Name',
+  mail: 'Mail address',
   userName: 'User name',
-  externalId: 'External ID',
+  externalId: 'Id at the sign-in provider',
   title: 'Title',
   department: 'Department',
   phone: 'Phone',
   office: 'Office',
   timeZone: 'Time zone',
   expires: 'Leaving date',
-  groups: 'Groups',
 };
-export type FieldName = keyof typeof columns;
+export type FieldName = keyof typeof labels;
+export type Texts = Partial<Record<FieldName, string>>;
 
-export interface Entry extends Partial<Record<Exclude<FieldName, 'groups'>, string>> {
+export interface Entry extends Texts {
   user: string;
   name: string;
   groups: string[];
@@ -34,40 +33,41 @@ export interface Entry extends Partial<Record<Exclude<FieldName, 'groups'>, stri
   own?: FieldName[];
 }
 
-const owners: Record<string, string> = { scim: 'your sign-in provider', ldap: 'LDAP' };
-
-/** Returns the source that sends the whole entry, and would overwrite a change. */
-export const ownerOf = ({ source }: Entry): string | undefined => owners[source];
-
-const quoted = (cell: string) => `"${cell.replaceAll('"', '""')}"`;
-
-/** Imports one row. Columns that it lacks keep their values. */
-export async function importRow(tenant: string, user: string | undefined, cells: Record<string, string>) {
-  const row = { 'Rollcall ID': user ? shortID(user) : '', ...cells };
-  const body = new Blob([Object.keys(row), Object.values(row)].map((line) => `${line.map(quoted).join()}\n`));
-  // A refused import still applies its deactivations, so the row is tried first.
-  const { problems, import: planned } = await request<{ problems?: string[]; import?: { added: number } }>(
-    'POST',
-    'directory/preview',
-    { tenant },
-    { body },
-  );
-  if (problems) throw new Error(problems.map(inFormWords).join(' '));
-  if (!user && !planned?.added) throw new Error('This person is in the directory already. Search for them.');
-  await request('POST', 'directory/import', { tenant }, { body });
+/** Fields that are left out keep their values. */
+export interface Edit extends Texts {
+  active?: boolean;
+  addGroups?: string[];
+  removeGroups?: string[];
 }
 
-const inFormWords = (problem: string) =>
-  `${problem
-    .replace(/^row \d+, column "(.*?)":/, '$1:')
-    .replace(/, or leave such rows out.*|: choose that column.*/, '')}.`;
+export interface Edited {
+  person: Entry;
+  /** The person gets another user id, and the former one can no longer sign in. */
+  renamed?: boolean;
+}
 
-export const setActive = (user: string, active: boolean): Promise<void> =>
-  importRow(tenantOf(user), user, { Active: String(active) });
+export interface Team {
+  id: string;
+  name: string;
+  source: string;
+}
 
-/** Returns the teams as a cell. The final semicolon keeps a comma within a name. */
-export const teamsCell = (names: string[]): string =>
-  names.map((name) => `${name.replace(/[\\;|]/g, '\\$&')};`).join(' ');
+const owners: Record<string, string> = { scim: 'your sign-in provider', ldap: 'LDAP' };
+
+/** Returns the source that sends the whole entry or team, and would overwrite a change. */
+export const ownerOf = ({ source }: { source: string }): string | undefined => owners[source];
+
+/** Returns a person's name. A removed person has only an id. */
+export const nameOf = ({ name, deleted }: Entry): string => (deleted ? 'A removed person' : name);
+
+/** Changes an entry, or adds one if there is no user. */
+export const sendEdit = (tenant: string, user: string | undefined, edit: Edit, dryRun?: true): Promise<Edited> =>
+  request(user ? 'PATCH' : 'POST', 'directory/people', { tenant, user, dryRun }, json(edit));
+
+export const setActive = (user: string, active: boolean): Promise<Edited> => sendEdit(tenantOf(user), user, { active });
+
+export const readTeams = async (tenant: string): Promise<Team[]> =>
+  (await request<{ groups: Team[] }>('GET', 'directory/groups', { tenant })).groups;
 
 /** Formats a day such as 2030-07-01. */
 export const dayText = (day: string): string =>

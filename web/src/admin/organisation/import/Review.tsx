@@ -43,6 +43,7 @@ export function Review({
   const { error } = useAnswer(
     async (signal) => setShown({ preview: await send<Preview>('preview', tenant, file, choices, signal), of: choices }),
     [choices],
+    { once: true },
   );
   // Consent to a removal holds only for the preview that the operator has seen.
   const choose = (more: Choices) => setChoices({ ...choices, removeMissing: undefined, ...more });
