@@ -18,15 +18,18 @@ type directories = func(presence.TenantID) *directory.Snapshot
 // the first token is verified.
 func (v *Verifier) UseDirectory(of directories) { v.directories.Store(&of) }
 
+// stored returns the directory of a tenant, which still has its lock-outs and its names' holders while it is off. v may be nil.
+func (v *Verifier) stored(t presence.TenantID) *directory.Snapshot {
+	if v == nil || v.directories.Load() == nil {
+		return noDirectory
+	}
+	return (*v.directories.Load())(t)
+}
+
 // directory returns the directory of a tenant, or nil if it is off. v may be nil.
 func (v *Verifier) directory(t presence.TenantID) *directory.Snapshot {
-	if v == nil {
-		return nil
-	}
-	if of := v.directories.Load(); of != nil {
-		if s := (*of)(t); s.Enabled() {
-			return s
-		}
+	if s := v.stored(t); s.Enabled() {
+		return s
 	}
 	return nil
 }
@@ -39,13 +42,17 @@ func (v *Verifier) Adopt(id *Identity) {
 	}
 }
 
-// respell gives a token's identity the user of its entry, if that has moved to another spelling of the token's name.
-func (v *Verifier) respell(id *Identity) {
-	if s := v.directory(id.Tenant); s != nil && !id.Application {
-		if u, ok := s.Respelled(id.User, id.UserName); ok {
-			id.User = u
-		}
+// followName gives a token's identity the user to whom the directory says that its name leads.
+func (v *Verifier) followName(id *Identity) {
+	if id.Application {
+		return
 	}
+	u := v.stored(id.Tenant).SignsInAs(id.User, id.UserName)
+	if u != id.User && id.Grant != nil {
+		id.Grant = new(*id.Grant) // the cache has the original
+		id.Grant.Holder = u
+	}
+	id.User = u
 }
 
 // Deactivated reports whether the directory marks the caller as deactivated, which is one of the reasons for which
@@ -55,13 +62,16 @@ func (v *Verifier) Deactivated(id *Identity) bool { return v.deactivated(id) != 
 // deactivated returns an error that wraps ErrRevoked if the directory marks the caller as deactivated, or knows the
 // person by another name now. Names match in any letter case.
 func (v *Verifier) deactivated(id *Identity) error {
-	of := v.directories.Load()
-	if of == nil || id.Application {
+	if id.Application {
 		return nil
 	}
-	s := (*of)(id.Tenant) // a directory that is off still has its lock-outs
+	s := v.stored(id.Tenant)
+	since := s.HeldSince(id.User)
+	if !since.IsZero() && (id.IssuedMS < since.UnixMilli() || s.Holder(id.User, id.UserName) != id.User) {
+		return refuse(ReasonRevoked, fmt.Errorf("%w: the directory's source has given the name to another person at %s", ErrRevoked, stamp(since)))
+	}
 	off := s.Refuses(id.User, id.UserName) || s.DateHasCome(id.User, id.UserName, v.now())
-	if !off && s.Counts().Inactive > 0 {
+	if !off && s.Counts().Inactive > 0 && since.IsZero() {
 		if u, ok := parse.LowerCaseAddress(id.Tenant, id.UserName); ok { // two sources may list one address
 			p, _ := s.Person(u)
 			off = p.Inactive && p.Source.Listed()
@@ -118,6 +128,13 @@ func (v *Verifier) FindUser(t presence.TenantID, text string) (u presence.UserID
 	return u, name, ok
 }
 
+// LowerCaseUser returns the user whose name is the caller's mail address in lower case. It reports false if that is the caller,
+// or an earlier holder of the address.
+func (id *Identity) LowerCaseUser() (presence.UserID, bool) {
+	u, ok := parse.LowerCaseAddress(id.Tenant, id.UserName)
+	return u, ok && id.verifier.stored(id.Tenant).HeldSince(u).IsZero()
+}
+
 // MayName reports whether the caller can refer to users by anything but their ids.
 func (id *Identity) MayName() bool { return id.ByName || id.verifier.directory(id.Tenant) != nil }
 
@@ -138,5 +155,14 @@ func (id *Identity) ParseUser(text string) (u presence.UserID, name string, err 
 	if u, name, ok := id.FindUser(text); ok {
 		return u, name, nil
 	}
-	return parse.User(text, id.Tenant, id.ByName)
+	return id.verifier.ParseUser(text, id.Tenant, id.ByName)
+}
+
+// ParseUser is like parse.User, but a name that has changed hands means its present holder. v may be nil.
+func (v *Verifier) ParseUser(text string, home presence.TenantID, names bool) (u presence.UserID, name string, err error) {
+	u, name, err = parse.User(text, home, names)
+	if name != "" {
+		u = v.stored(u.Tenant).Holder(u, name)
+	}
+	return u, name, err
 }

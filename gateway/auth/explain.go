@@ -57,7 +57,7 @@ func (v *Verifier) Explain(ctx context.Context, raw string) Explanation {
 	}
 	e.Proposals = t.propose(e.Findings)
 	v.noteIssued(t)
-	v.respell(&t.id)
+	v.followName(&t.id)
 	if err := v.Revoked(&t.id); err != nil {
 		e.Accepted = false
 		e.Findings = append(e.Findings, Finding{Check: ReasonRevoked, Text: refuse(ReasonRevoked, err).detail})

@@ -155,11 +155,5 @@ var noDirectory = directory.New(presence.TenantID{}, false)
 
 // Sees reports whether the token's grant, if it has one, lets the caller see u.
 func (id *Identity) Sees(u presence.UserID) bool {
-	d := noDirectory
-	if id.Grant.FollowsDirectory() {
-		if s := id.verifier.directory(id.Tenant); s != nil {
-			d = s
-		}
-	}
-	return id.Grant.SeesUser(u, d)
+	return id.Grant == nil || id.Grant.SeesUser(u, id.verifier.stored(id.Tenant))
 }

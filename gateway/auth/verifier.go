@@ -161,7 +161,7 @@ func (v *Verifier) Revoked(id *Identity) error {
 		return nil
 	}
 	r := (*find)(presence.UserID{Tenant: id.Tenant, MRI: id.User.MRI}, id.App, time.UnixMilli(id.IssuedMS))
-	for _, u := range addresses.Aliases(v.directory(id.Tenant), id.User, id.UserName) {
+	for _, u := range addresses.Aliases(v.stored(id.Tenant), id.User, id.UserName) {
 		if r == nil {
 			r = (*find)(u, id.App, time.UnixMilli(id.IssuedMS))
 		}
@@ -182,7 +182,7 @@ func (v *Verifier) noteIssued(t *token) {
 }
 
 func (v *Verifier) unlessRevoked(id Identity, hash tokenHash) (Identity, error) {
-	v.respell(&id)
+	v.followName(&id)
 	if err := v.Revoked(&id); err != nil {
 		return Identity{}, fmt.Errorf("token %x: %w", [4]byte(hash[:4]), err)
 	}

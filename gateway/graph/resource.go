@@ -89,7 +89,7 @@ func userNames(v *auth.Verifier, tenant presence.TenantID, resource string) map[
 	for _, id := range ids {
 		if u, name, ok := v.FindUser(tenant, id); ok {
 			names[u] = name
-		} else if u, name, err := parse.User(id, tenant, true); err == nil && name != "" {
+		} else if u, name, err := v.ParseUser(id, tenant, true); err == nil && name != "" {
 			names[u] = name
 		}
 	}

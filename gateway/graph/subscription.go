@@ -149,7 +149,7 @@ func (c *call) wanted(in *subscribing) (e presence.Element, err error) {
 		Resource: in.Resource, URL: in.URL, Lifecycle: value(in.Lifecycle), ClientState: value(in.ClientState), Application: c.caller.App,
 		TokenIssued: c.caller.IssuedMS,
 	}
-	if maker, ok := parse.LowerCaseAddress(c.caller.Tenant, c.caller.UserName); ok {
+	if maker, ok := c.caller.LowerCaseUser(); ok {
 		s.LowerCaseMaker = maker.MRI
 	}
 	if utf8.RuneCountInString(s.ClientState) > maxClientState {

@@ -343,7 +343,7 @@ func isWildcard(name string) bool { return strings.TrimSpace(name) == "*" }
 var errWildcard = messages.ErrBadID.With("* is not a tenant. The policy of all tenants is the nodes' setting default-policy, " +
 	"and a key for all tenants takes --all-tenants")
 
-// derivedUser is like user, but consults neither the directory nor the stored users.
+// derivedUser is like user, but consults neither the entries of the directory nor the stored users.
 func (r resolver) derivedUser(user, tenant string) (presence.UserID, error) {
 	r.seen = nil
 	return r.user(user, tenant)
@@ -359,7 +359,7 @@ func (r resolver) user(user, tenant string) (presence.UserID, error) {
 	if p, ok := devissuer.Named(user); ok && r.demo && (tenant == "" || p.Tenant == home) {
 		return presence.OrgUser(p.Tenant, p.ID)
 	}
-	u, name, err := parse.User(user, home, true)
+	u, name, err := r.verifier.ParseUser(user, home, true)
 	if found, _, ok := r.verifier.FindUser(u.Tenant, user); ok && r.seen != nil {
 		return found, nil
 	}

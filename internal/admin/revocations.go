@@ -92,6 +92,9 @@ func readRevoked(q *query, now time.Time) *messages.Revocation {
 	u, app := q.user("user"), q.application()
 	r := &messages.Revocation{Mri: u.MRI, Application: strings.ToLower(app.ID), From: now.UnixMilli()}
 	_, r.Name, _ = parse.User(q.text("user"), u.Tenant, true) // q.user has already recorded any error
+	if !q.api.front.Directory.Of(u.Tenant).HeldSince(u).IsZero() {
+		r.Name = strings.ToLower(r.Name) // with capitals it would also cover the id in lower case, which is another person's
+	}
 	if u.Application() {
 		q.fail("user", "that is an application: name it with --application (application=)")
 	}

@@ -3,11 +3,10 @@ package directory
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 
 	"rollcall/presence"
 )
@@ -71,8 +70,8 @@ func TestEntriesComeBackClean(t *testing.T) {
 	sent.GivenName, sent.Title, sent.Phone, sent.TimeZone = "\ufeff Ada ", "Head of\tmaths\r\n", "\u202a+44 1\u202c", "W. Europe Standard Time"
 	sent.Addresses, sent.Photo = []string{" ab@example.com", "", "o'b@example.com", "ab@example.com"}, "ignored"
 	s := listOf(t, sent)
-	if got, _ := s.Person(id(0)); !cmp.Equal(got, want) {
-		t.Error(cmp.Diff(want, got))
+	if got, _ := s.Person(id(0)); !reflect.DeepEqual(got, want) {
+		t.Errorf("got\n%+v, want\n%+v", got, want)
 	}
 	if p, err := s.Plan(Change{People: []Person{sent}}); err != nil || len(p.Records) != 0 || p.Summary != (Summary{Unchanged: 1}) {
 		t.Errorf("the same entry again: %+v, %v", p, err)

@@ -33,7 +33,7 @@ func (e Event) Deactivated() (users []presence.UserID) {
 
 // GoneOrBack returns the users for whom Snapshot.Gone or Snapshot.Vacant has changed, or the id to which they are retired.
 func (e Event) GoneOrBack() (users []presence.UserID) {
-	if e.Before.counts.Inactive+e.Before.renamed+e.After.counts.Inactive+e.After.renamed == 0 {
+	if e.Before.counts.Inactive+e.Before.renamed+e.After.counts.Inactive+e.After.renamed+e.After.tenures.handovers == 0 {
 		return nil
 	}
 	for _, person := range e.People {

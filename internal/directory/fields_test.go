@@ -15,9 +15,9 @@ func TestEveryFieldOfAPersonIsShownOrPrivate(t *testing.T) {
 	private := []string{
 		"User.Tenant", "Addresses", "UserName", "Inactive", "Expires", "ActiveUnknown",
 		"ExpiresStated", "Held.Inactive", "Held.Leaves", "HeldStated", "Deleted",
-		"Source", "SourceID", "ExternalID", "Extra", "Folded", "Former",
+		"Source", "SourceID", "ExternalID", "Extra", "Folded", "Former", "Edited",
 	}
-	full, variants := testkit.VaryFields(directory.Person{}, "Person.Own")
+	full, variants := testkit.VaryFields(directory.Person{}, "Person.Own", "Person.Assigned")
 	for path, variant := range variants {
 		field := strings.TrimPrefix(path, "Person.")
 		shown := !reflect.DeepEqual(directory.PersonJSON(variant), directory.PersonJSON(full))

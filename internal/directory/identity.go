@@ -42,8 +42,17 @@ func (p *Person) folded() string { return cmp.Or(p.Folded, p.User.MRI) }
 
 func (e *entry) folded() string { return cmp.Or(e.part(partFolded), e.mri()) }
 
-// spellings returns the entries whose name in lower case has the given MRI.
-func (s *Snapshot) spellings(folded string) (all []*entry) {
+// spellings is like allSpellings, but leaves out the earlier holders of a name that has changed hands.
+func (s *Snapshot) spellings(folded string) []*entry {
+	all := s.allSpellings(folded)
+	if current, changed := s.tenures.current(folded); changed {
+		return slices.DeleteFunc(all, func(e *entry) bool { return e.mri() != current.mri })
+	}
+	return all
+}
+
+// allSpellings returns the entries whose name in lower case has the given MRI.
+func (s *Snapshot) allSpellings(folded string) (all []*entry) {
 	if u := s.user(s.id(folded)); u.shown() != nil {
 		all = append(all, u.shown())
 	}
@@ -52,11 +61,14 @@ func (s *Snapshot) spellings(folded string) (all []*entry) {
 
 // Respell sets p.User and p.Folded for an entry that a source is about to write. name is the address or login name from
 // which p.User derives; for any other text Respell does nothing. If the directory knows the name in another letter case,
-// p gets that user. Set p.Source and p.SourceID first.
+// or the name has changed hands, p gets that user. Set p.Source and p.SourceID first.
 func (s *Snapshot) Respell(p *Person, name string) {
 	folded := foldedMRI(p.User, name)
 	if folded == "" {
 		return
+	}
+	if current, changed := s.tenures.current(folded); changed {
+		p.User.MRI = current.mri
 	}
 	exact, top := p.User.MRI, -1
 	for _, e := range s.spellings(folded) {
@@ -90,8 +102,15 @@ func rankOf(criteria ...bool) (rank int) {
 
 // elsewhere returns the entry that p's source has for the same person under another user, or nil.
 func (s *Snapshot) elsewhere(p *Person) *entry {
-	if e := s.holder(newKey(FieldSourceID, p.SourceID), p.Source, p.User.MRI); e != nil || !p.Source.Listed() || s.counts.BySource[p.Source] == 0 {
-		return e
+	handedOver := p.Assigned.takesName || s.tenures.changedHands(p.folded())
+	for e := range lookup(s.keys, newKey(FieldSourceID, p.SourceID)) {
+		predecessor := handedOver && e.folded() == p.folded()
+		if e.source == p.Source && e.mri() != p.User.MRI && e.mri() != p.Assigned.stranger && !predecessor {
+			return e
+		}
+	}
+	if handedOver || !p.Source.Listed() || s.counts.BySource[p.Source] == 0 {
+		return nil
 	}
 	for _, e := range s.spellings(p.folded()) {
 		if e.source == p.Source && e.mri() != p.User.MRI && e.part(partSourceID) == "" {
@@ -102,9 +121,9 @@ func (s *Snapshot) elsewhere(p *Person) *entry {
 }
 
 // formerIDs returns Person.Former for p, which takes the place of e.
-func formerIDs(p *Person, e *entry) (ids []string) {
+func (s *Snapshot) formerIDs(p *Person, e *entry) (ids []string) {
 	all := slices.Concat(p.Former, e.list(partFormer), []string{e.mri()})
-	if e.folded() != p.folded() {
+	if e.folded() != p.folded() && !s.tenures.changedHands(e.folded()) {
 		all = append(all, e.folded())
 	}
 	for _, mri := range all {
@@ -118,7 +137,7 @@ func formerIDs(p *Person, e *entry) (ids []string) {
 // match returns the entry that stands for the user of a token, or nil. name is the text from which u derives, or "".
 func (s *Snapshot) match(u presence.UserID, name string) *entry {
 	own := s.user(u)
-	if own.listed != nil || name == "" {
+	if _, handedOver := s.tenureFor(u, name); own.listed != nil || name == "" || handedOver {
 		return own.shown()
 	}
 	return s.bestSpelling(own, foldedMRI(u, name))
@@ -144,12 +163,13 @@ func (s *Snapshot) inAnyCase(e *entry) bool {
 	return e.source.Listed() || e.inactive || !presence.IsOwnGUID(s.tenant)
 }
 
-// Named returns the user whose id derives from name in any letter case, if that user has an entry.
+// Named returns the user who has name in any letter case, and reports whether that user has an entry.
 func (s *Snapshot) Named(name string) (presence.UserID, bool) {
 	u, err := presence.NamedUser(s.tenant, name)
 	if err != nil {
 		return u, false
 	}
+	u = s.Holder(u, name)
 	if e := s.match(u, name); e != nil {
 		return s.id(e.mri()), true
 	}
@@ -176,9 +196,12 @@ func (s *Snapshot) SignedIn(u presence.UserID, name string) (p Person, stored bo
 	return p, false
 }
 
-// Refuses reports whether the user of a token must not sign in: the person is deactivated, or has another name by now.
+// Refuses reports whether the user of a token must not sign in: the person is deactivated, or no longer has the name.
 // name is the text from which u derives, or "".
 func (s *Snapshot) Refuses(u presence.UserID, name string) bool {
+	if s.Holder(u, name) != u {
+		return true
+	}
 	if s.counts.Inactive+s.renamed == 0 {
 		return false
 	}
@@ -203,7 +226,7 @@ func (s *Snapshot) successor(mri string) (found *entry) {
 }
 
 // Successor returns the present id of the person who has had the id u. Such an id is retired. Successor reports false
-// for any other id, and once a source has given u to somebody else.
+// for any other id, and once a source lists u itself.
 func (s *Snapshot) Successor(u presence.UserID) (presence.UserID, bool) {
 	if e := s.successor(u.MRI); e != nil && u.Tenant == s.tenant && s.user(u).listed == nil {
 		return s.id(e.mri()), true
@@ -211,17 +234,22 @@ func (s *Snapshot) Successor(u presence.UserID) (presence.UserID, bool) {
 	return presence.UserID{}, false
 }
 
-// Respelled returns the user as whom a token signs in if its entry has moved to another spelling of the same name. name is
-// the text from which u derives, or "".
-func (s *Snapshot) Respelled(u presence.UserID, name string) (presence.UserID, bool) {
-	to, retired := s.Successor(u)
-	return to, retired && name != "" && s.successor(u.MRI).folded() == foldedMRI(u, name)
+// SignsInAs returns the user as whom a token signs in. That is u, unless its name has changed hands, or its entry has moved to
+// another spelling of the name. name is the text from which u derives, or "".
+func (s *Snapshot) SignsInAs(u presence.UserID, name string) presence.UserID {
+	if current, changed := s.tenureFor(u, name); changed {
+		return s.id(current.mri)
+	}
+	if to, retired := s.Successor(u); retired && name != "" && s.successor(u.MRI).folded() == foldedMRI(u, name) {
+		return to
+	}
+	return u
 }
 
-// Gone reports whether the user is deactivated or retired. The id of a leaver's name in lower case is gone too, because
-// the person may have used it before a source listed them.
+// Gone reports whether the user is deactivated or retired, or has lost the name to somebody else. The id of a leaver's name in
+// lower case is gone too, because the person may have used it before a source listed them.
 func (s *Snapshot) Gone(u presence.UserID) bool {
-	if _, retired := s.Successor(u); retired || s.Deactivated(u) {
+	if _, retired := s.Successor(u); retired || s.Deactivated(u) || s.Holder(u, "") != u {
 		return true
 	}
 	if s.counts.Inactive == 0 || u.Tenant != s.tenant {
@@ -232,11 +260,11 @@ func (s *Snapshot) Gone(u presence.UserID) bool {
 	return own.listed == nil && e != nil && e.inactive
 }
 
-// Vacant reports whether a source has deleted the person whose id u derives from a name. The source may give that name,
-// and so the id, to somebody else.
+// Vacant reports whether a source has deleted the person whose id u derives from a name. The next holder of
+// that name gets the same id if nothing tells the two apart.
 func (s *Snapshot) Vacant(u presence.UserID) bool {
 	own := s.user(u)
-	if own.listed != nil || own.claimed == nil || !own.claimed.isLockOut() {
+	if own.listed != nil || own.claimed == nil || !own.claimed.isLockOut() || s.Holder(u, "") != u {
 		return false
 	}
 	id, ok := presence.OrgID(u.MRI)
@@ -259,7 +287,7 @@ func (s *Snapshot) VacantIDs(yield func(presence.UserID) bool) {
 // name in lower case, and that of typed if it is the same name.
 func (s *Snapshot) OtherSpellings(u presence.UserID, typed string) (ids []presence.UserID) {
 	own := s.user(u)
-	if own.shown() == nil || !s.inAnyCase(own.shown()) {
+	if own.shown() == nil || !s.inAnyCase(own.shown()) || s.tenures.changedHands(own.shown().folded()) {
 		return nil
 	}
 	folded := own.shown().folded()

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -42,11 +43,37 @@ func TestFormerNameIsRefusedInAnyCaseUntilSomebodyElseHasIt(t *testing.T) {
 			t.Errorf("%s can sign in", name)
 		}
 	}
-	if list("2", "second"); s.Refuses(byName("second"), "second") || slices.Contains(s.RetiredIDs(byName("third")), byName("second")) {
+	list("2", "second")
+	newcomer := s.SignsInAs(byName("SECOND"), "SECOND")
+	if s.Refuses(newcomer, "SECOND") || !s.Refuses(byName("second"), "second") || slices.Contains(s.RetiredIDs(byName("third")), newcomer) {
 		t.Error("the newcomer is taken for the former holder of the name")
 	}
-	s = apply(t, s, Change{Leavers: []presence.UserID{byName("second")}})
-	if to, retired := s.Successor(byName("second")); retired || !s.Refuses(byName("First"), "First") {
+	s = apply(t, s, Change{Leavers: []presence.UserID{newcomer}})
+	if to, retired := s.Successor(newcomer); retired || !s.Refuses(byName("First"), "First") {
 		t.Errorf("after the newcomer has left, their id is a former id of %v", to)
+	}
+}
+
+// In the second list, a hundredth of the addresses have gone to newcomers.
+func BenchmarkAssign(b *testing.B) {
+	for _, size := range []int{1000, 100_000} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			var first Change
+			var second []*Person
+			for i := range size {
+				mail := fmt.Sprint("p", i, "@example.com")
+				p := Person{User: byName(mail), Source: CSV, SourceID: mail, ExternalID: fmt.Sprint(i + 1), DisplayName: "Ada King"}
+				if first.People = append(first.People, p); i%100 == 0 {
+					p.ExternalID, p.DisplayName = fmt.Sprint(size+i+1), "Bob Ray"
+				}
+				second = append(second, &p)
+			}
+			s, _ := New(home, true).Apply(first)
+			for b.Loop() {
+				if found := s.Assign(slices.All(second), nil); len(found) != size/100 {
+					b.Fatal(len(found))
+				}
+			}
+		})
 	}
 }

@@ -6,7 +6,7 @@ import "fmt"
 const (
 	recordMemory = 700
 	entryMemory  = 1300 // in addition
-	valueMemory  = 5   // for each byte of the value
+	valueMemory  = 5    // for each byte of the value
 )
 
 func (r *Record) memory() int64 {

@@ -23,7 +23,7 @@ func (s *Snapshot) Builder() *Builder {
 	n := &b.next
 	n.users, n.strays, n.names, n.keys = fork(s.users), fork(s.strays), fork(s.names), fork(s.keys)
 	n.teams, n.groupNames, n.groupKeys, n.expiring = fork(s.teams), fork(s.groupNames), fork(s.groupKeys), fork(s.expiring)
-	n.dated, n.whileOff = fork(s.dated), nil
+	n.dated, n.tenures, n.whileOff = fork(s.dated), s.tenures.fork(), nil
 	return b
 }
 
@@ -47,6 +47,8 @@ func (b *Builder) Add(r *Record) {
 		b.next.enabled = bytes.Equal(r.Value, yes)
 	case kindReplaced, kindCleared: // the caller turns them into deletions
 	case kindLetIn, kindUndated: // only their versions count
+	case kindTenure:
+		b.next.tenures.set(r)
 	case kindGroup:
 		b.setGroup(r)
 	default:
@@ -66,7 +68,7 @@ func (b *Builder) Add(r *Record) {
 // Snapshot returns the result. The Builder must not be used afterwards.
 func (b *Builder) Snapshot() *Snapshot {
 	s := b.finish()
-	if !s.enabled && s.restrictsAnybody() {
+	if !s.enabled && (s.restrictsAnybody() || s.tenures.handovers > 0) {
 		s.whileOff = s.placeholders()
 	}
 	return s

@@ -77,13 +77,17 @@ type Person struct {
 	// Deleted marks a placeholder that has only a leaving date.
 	Deleted bool
 
+	// Edited marks an entry in a Change that an operator has made from the stored one, so that a new name is a correction.
+	Edited   bool
+	Assigned Assignment // see Snapshot.Assign; it is not stored
+
 	Source     Source
 	SourceID   string // the source's own key for the person, which stays the same if User changes
 	ExternalID string // the key in the system that feeds the source
 	Extra      string // data that only the source interprets
 
-	// Folded is the MRI that derives from the person's address or login name in lower case, if User derives from
-	// another spelling of it. See Snapshot.Respell.
+	// Folded is the MRI that derives from the person's address or login name in lower case, if User is another: see
+	// Snapshot.Respell and Snapshot.Assign.
 	Folded string
 	Former []string // the MRIs that the person has had before, the oldest first; a Change ignores it
 

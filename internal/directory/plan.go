@@ -24,6 +24,9 @@ type Change struct {
 	//
 	// If another user's entry has the same Source and SourceID, that entry is moved to the new user, with its
 	// memberships, photo and profile. The former user is retired: see Snapshot.Successor.
+	//
+	// Whoever takes over another person's name gets an id of their own: see Snapshot.Assign. That person's entry is deleted,
+	// unless the change moves it.
 	People  []Person
 	Renames map[presence.UserID]presence.UserID // by new user, the users whose entries move although the SourceID differs
 	Groups  []Group
@@ -155,7 +158,9 @@ func (s *Snapshot) plan(c Change) (*Plan, error) {
 		},
 		before: s, restates: c.Restates, explicit: c.Explicit, statesEntries: c.Explicit && len(c.Fields) > 0,
 	}
-	for _, step := range []func(*Change) error{p.deletePeople, p.deleteGroups, p.putPeople, p.putGroups, p.setMembers, p.setPhotos, p.setProfile} {
+	for _, step := range []func(*Change) error{
+		p.assignIDs, p.displace, p.deletePeople, p.deleteGroups, p.putPeople, p.putGroups, p.setMembers, p.setPhotos, p.setProfile,
+	} {
 		if err := cmp.Or(step(&c), p.checkMemory(&c)); err != nil {
 			return nil, err
 		}
@@ -195,7 +200,7 @@ func (s *Snapshot) Apply(c Change) (*Snapshot, error) {
 	return p.Result, nil
 }
 
-// PlanSwitch returns the plan that turns the directory on or off. It deletes all entries except placeholders, unless
+// PlanSwitch returns the plan that turns the directory on or off. It deletes all entries, but no placeholder or tenure, unless
 // the directory is already on and stays on.
 func (s *Snapshot) PlanSwitch(on bool) *Plan {
 	p := &planner{Plan: Plan{Result: s}}
@@ -269,6 +274,7 @@ func (p *planner) deleteAll() {
 		if u.hasOnlyPlaceholder() {
 			p.deleteBelongings(u)
 		} else {
+			p.endTenure(u, present)
 			p.deleteUser(u)
 		}
 	}

@@ -22,6 +22,7 @@ func (p *planner) deletePeople(c *Change) error {
 	for i, id := range slices.Concat(c.Leavers, c.DeletePeople) {
 		if u := p.Result.user(id); u.shown() != nil && !seen[u.mri] {
 			seen[u.mri] = true
+			p.endTenure(u, deleted)
 			p.deleteUser(u)
 			if i < len(c.Leavers) {
 				p.lockOut(u.shown())
@@ -92,6 +93,9 @@ func (p *planner) putPeople(c *Change) error {
 		if err != nil {
 			return err.at("people", i)
 		}
+		if person.Assigned.takesName {
+			p.beginTenure(&person, c.Now.UnixMilli())
+		}
 		if changed {
 			written = append(written, i)
 		}
@@ -121,7 +125,7 @@ func (p *planner) putPeople(c *Change) error {
 }
 
 // releaseFormerIDs removes the ids that a source has now given to the written people from the former ids of everybody
-// else. Otherwise the earlier holder would inherit a newcomer's data when the newcomer is deleted or renamed.
+// else, as when it has had two people's GUIDs mixed up. Otherwise the earlier holder would inherit the data of the present one.
 func (p *planner) releaseFormerIDs(people []Person, written []int) {
 	s, released := p.Result, map[*entry][]string{}
 	if s.renamed == 0 {
@@ -132,7 +136,11 @@ func (p *planner) releaseFormerIDs(people []Person, written []int) {
 		if holder == nil {
 			continue
 		}
-		for _, mri := range []string{holder.mri(), holder.folded()} {
+		given := []string{holder.mri()}
+		if !s.tenures.changedHands(holder.folded()) {
+			given = append(given, holder.folded())
+		}
+		for _, mri := range given {
 			for e := range lookup(s.keys, newKey(fieldFormer, mri)) {
 				if e != holder {
 					released[e] = append(released[e], mri)
@@ -158,6 +166,9 @@ func (p *planner) putPerson(person *Person, renamed presence.UserID, rows map[st
 	if old := u.stored(); old != nil {
 		person.Former, person.Folded = old.list(partFormer), cmp.Or(person.Folded, old.part(partFolded))
 	}
+	if t, ok := s.tenures.ofUser(person.User.MRI); ok {
+		person.setFolded(t.name)
+	}
 	r := entryRecord(person)
 	r.ActiveUnknown = person.ActiveUnknown || !person.Source.Listed()
 	if p.restates {
@@ -173,25 +184,24 @@ func (p *planner) putPerson(person *Person, renamed presence.UserID, rows map[st
 			return false, nil
 		}
 	}
-	from := s.user(renamed)
-	former := cmp.Or(s.elsewhere(person), from.shown())
-	// Concurrent moves can leave an entry with two users, which must not block its changes.
-	stays := u.listed != nil && u.listed.source == person.Source && u.listed.part(partSourceID) == person.SourceID
-	if former != nil && !stays {
+	from := s.user(s.Moved(person, renamed))
+	former := from.shown()
+	if former != nil {
 		p.movedProfiles[r.mri] = former.mri()
 	}
 	switch {
-	case former != nil && !rows[former.mri()] && !stays:
+	case former != nil && !rows[former.mri()]:
 		if u.shown() != nil && u.shown().source == person.Source {
 			return false, refuse(ErrConflict, "user", "%s has another entry from this source", r.mri)
 		}
-		p.move(s.user(s.id(former.mri())), r.mri)
+		p.move(from, r.mri)
 		if person.Inactive {
 			p.write(Record{mri: former.mri(), kind: kindClaimed, Value: person.LockOut()})
 		}
-		person.Former = formerIDs(person, former)
+		person.Former = s.formerIDs(person, former)
 		r.Value = EncodePerson(person)
 		if person.folded() != former.folded() {
+			p.endTenure(from, deleted)
 			p.Summary.Renamed++
 		}
 		p.Summary.Updated++

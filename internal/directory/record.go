@@ -30,6 +30,8 @@ const (
 	kindLetIn   kind = 'a' // a deactivation
 	kindUndated kind = 'u' // a leaving date
 
+	kindTenure kind = 't' // which name a user has had; it outlasts the entry
+
 	// These are cutoffs: they make older records void, also those that the writer has never seen.
 	kindReplaced kind = 'r' // the memberships of a group
 	kindCleared  kind = 'w' // all entries, memberships and photos
@@ -84,7 +86,7 @@ func ParseRecord(key string, value []byte) (Record, bool) {
 	r := Record{mri: mri, kind: kind(rest[0]), Value: value}
 	copy(r.group[:], rest[1:])
 	switch r.kind {
-	case kindListed, kindClaimed, kindPhoto, kindOwnPhone, kindOwnZone, kindOwnPhoto, kindLetIn, kindUndated:
+	case kindListed, kindClaimed, kindPhoto, kindOwnPhone, kindOwnZone, kindOwnPhoto, kindLetIn, kindUndated, kindTenure:
 		return r, mri != "" && len(rest) == 1
 	case kindMember, kindGroup, kindReplaced, kindLeft:
 		return r, (mri != "") == (r.kind == kindMember) && len(rest) == 1+len(r.group)
@@ -166,7 +168,7 @@ func (s *Snapshot) Holders(c Cutoff) (mris []string) {
 
 // Cutoffs yields the cutoffs, other than that of a leaver, that make r void if they are newer.
 func (r *Record) Cutoffs(yield func(Cutoff) bool) {
-	if _, isCutoff := r.AsCutoff(); !isCutoff && r.kind != kindSwitch && yield(Cleared) && r.kind == kindMember {
+	if _, isCutoff := r.AsCutoff(); !isCutoff && r.kind != kindSwitch && r.kind != kindTenure && yield(Cleared) && r.kind == kindMember {
 		yield(Cutoff{kindReplaced, r.group})
 	}
 }

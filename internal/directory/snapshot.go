@@ -15,7 +15,9 @@ type Snapshot struct {
 	counts  Counts
 	renamed int // the number of people who have former ids
 
-	whileOff *Snapshot // the result of Visible for a directory that is off and restricts somebody
+	whileOff *Snapshot // the result of Visible for a directory that is off and has placeholders or tenures
+
+	tenures tenures
 
 	users      tree[user]
 	strays     tree[user] // the users who have memberships but no entry, and so are in no team
@@ -75,6 +77,7 @@ type team struct {
 func userBefore(a, b user) bool { return a.hash < b.hash || a.hash == b.hash && a.mri < b.mri }
 
 var empty = Snapshot{
+	tenures:    newTenures(),
 	users:      newTree(userBefore),
 	strays:     newTree(userBefore),
 	names:      newTree(func(a, b named) bool { return a.entry.before(b.entry) }),
@@ -93,7 +96,7 @@ func New(t presence.TenantID, enabled bool) *Snapshot {
 	return &s
 }
 
-// Visible returns s, or only its placeholders if the directory is off. A directory that is off may still hold entries that
+// Visible returns s, or only its placeholders and tenures if the directory is off. A directory that is off may still hold entries that
 // another node wrote before it learned that the directory was turned off.
 func (s *Snapshot) Visible() *Snapshot {
 	switch {

@@ -139,7 +139,7 @@ func (s *Snapshot) Restricted(id presence.UserID) (Person, bool) {
 
 // datedSpellings returns the placeholders with only a leaving date whose name in lower case has the given MRI.
 func (s *Snapshot) datedSpellings(folded string) (all []*entry) {
-	if s.dated.Len() == 0 {
+	if s.dated.Len() == 0 || s.tenures.changedHands(folded) {
 		return nil
 	}
 	if u := s.user(s.id(folded)); u.dated != nil && u.listed == nil {
@@ -148,15 +148,15 @@ func (s *Snapshot) datedSpellings(folded string) (all []*entry) {
 	return slices.AppendSeq(all, lookup(s.dated, newKey(fieldFolded, folded)))
 }
 
-// restrictionOf returns what restricts the entries that p would replace: that of its user, that with its source id, and that of
-// the user from whom it is renamed, who may be zero.
+// restrictionOf returns what restricts the entries that p would replace: that of its user, that with its source id, that of
+// the name's last holder, and that of the user from whom it is renamed, who may be zero.
 func (s *Snapshot) restrictionOf(p *Person, renamed presence.UserID) (r Restriction) {
 	if !s.restrictsAnybody() {
 		return r
 	}
-	own, from := s.user(p.User), s.user(renamed)
-	replaced := []*entry{own.stored(), from.shown(), s.elsewhere(p)}
-	if own.stored() == nil {
+	own, from, holder := s.user(p.User), s.user(renamed), s.user(s.id(p.Assigned.heirTo))
+	replaced := []*entry{own.stored(), from.shown(), s.elsewhere(p), holder.stored()}
+	if own.stored() == nil && !p.Assigned.takesName {
 		replaced = append(replaced, s.datedSpellings(p.folded())...)
 	}
 	for _, e := range replaced {
@@ -312,6 +312,6 @@ func (s *Snapshot) placeholders() *Snapshot {
 		}
 	}
 	visible := b.finish()
-	visible.whileOff = visible
+	visible.tenures, visible.whileOff = s.tenures, visible
 	return visible
 }

@@ -102,7 +102,7 @@ func TestRenameEndsTheOldIdentityAndKeepsTheBlocks(t *testing.T) {
 		t.Error("the former id has escaped the erasure")
 	}
 	one.list("Newcomer", before, true)
-	one.has(one.get("/v1/me/blocks", mailToken(before))+one.get("/v1/me", lamp), `^200 {"users":\[\]}\s*401`)
+	one.has(one.get("/v1/me/blocks", nextToken(before))+one.get("/v1/me", lamp), `^200 {"users":\[\]}\s*401`)
 }
 
 func TestNewcomerWithAFormerNameGetsNoSessionOfItsLastHolder(t *testing.T) {
@@ -115,29 +115,32 @@ func TestNewcomerWithAFormerNameGetsNoSessionOfItsLastHolder(t *testing.T) {
 	n.list("Ada", after, true)
 	n.eventually("/v1/presence?user="+after, viewer, "Back at 3")
 	n.list("Newcomer", before, true)
-	n.has(n.post("/v1/publish", mailToken(before), `{"source":"note","note":"New here"}`), "^200")
+	n.has(n.post("/v1/publish", nextToken(before), `{"source":"note","note":"New here"}`), "^200")
 	n.eventually("/v1/presence?user="+before, viewer, `"availability":"Offline".*New here`)
 }
 
-func TestNewcomerWithADeletedLeaversNameInheritsOnlyWhatHides(t *testing.T) {
+func TestOnlyALeaverWhoReturnsHasHerBlocks(t *testing.T) {
 	t.Parallel()
 	const name, colleague = "smith@example.com", "carl@example.com"
-	n, token := start(t, nil), mailToken(name)
-	u := n.list("Ada", name, true)
-	n.list("Carl", colleague, true)
-	n.has(n.post("/v1/publish", token, `{"source":"note","note":"In hospital"}`), "^200")
-	n.put("/v1/me/blocks/"+colleague, token)
-	n.put("/v1/me/favourites/"+colleague, token)
-	n.list("Ada", name, false)
-	n.apply(mailTenant, directory.Change{Leavers: []presence.UserID{u}})
-	n.eventually(n.admin+"/admin/v1/explain?user="+u.String(), "", "note is cleared")
-	n.list("Newcomer", name, true)
-	n.has(n.post("/v1/publish", token, `{"source":"app","key":"k","availability":"Busy","activity":"InACall"}`), "^200")
-	if seen := n.get("/v1/presence?user="+name, mailToken("bert@example.com")); !strings.Contains(seen, "InACall") || field(seen, "note") != "" {
-		t.Errorf("a colleague sees %s", seen)
+	for next, blocks := range map[string]string{"Ada": named(mailTenant, colleague).MRI, "Newcomer": `"users":\[\]`} {
+		n, token := start(t, nil), mailToken(name)
+		u := n.list("Ada", name, true)
+		n.list("Carl", colleague, true)
+		n.has(n.post("/v1/publish", token, `{"source":"note","note":"In hospital"}`), "^200")
+		n.put("/v1/me/blocks/"+colleague, token)
+		n.put("/v1/me/favourites/"+colleague, token)
+		n.list("Ada", name, false)
+		n.apply(mailTenant, directory.Change{Leavers: []presence.UserID{u}})
+		n.eventually(n.admin+"/admin/v1/explain?user="+u.String(), "", "note is cleared")
+		n.list(next, name, true)
+		token = nextToken(name)
+		n.has(n.post("/v1/publish", token, `{"source":"app","key":"k","availability":"Busy","activity":"InACall"}`), "^200")
+		if seen := n.get("/v1/presence?user="+name, mailToken("bert@example.com")); !strings.Contains(seen, "InACall") || field(seen, "note") != "" {
+			t.Errorf("a colleague sees %s", seen)
+		}
+		n.has(n.get("/v1/me/favourites", token), `"users":\[\]`)
+		n.has(n.get("/v1/me/blocks", token), blocks)
 	}
-	n.has(n.get("/v1/me/favourites", token), `"users":\[\]`)
-	n.has(n.get("/v1/me/blocks", token), named(mailTenant, colleague).MRI)
 }
 
 func TestLeaverWhoUsedAnotherLetterCaseIsHiddenAndErased(t *testing.T) {

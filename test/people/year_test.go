@@ -154,7 +154,7 @@ func TestALockOutFollowsARenameAndSparesTheNextHolderOfTheAddress(t *testing.T) 
 	n.eventually(n.admin+"/admin/v1/revocations?"+tenant, "", `"total":1,.*`+renamed.MRI+`|`+renamed.MRI+`.*"total":1\b`)
 	n.list("Alan", before, true)
 	n.has(n.get("/v1/me", mailToken(after)), "^401")
-	n.has(n.get("/v1/me", mailToken(before)), "^200")
+	n.has(n.get("/v1/me", nextToken(before)), "^200")
 }
 
 func TestAnImportSaysWhoIsListedAgainButLockedOut(t *testing.T) {

@@ -34,6 +34,8 @@ func Key(u presence.UserID) uint64 {
 type Directory interface {
 	Active(presence.UserID) bool
 	IsMember(group string, u presence.UserID) bool
+	// Predecessors returns the ids that a user's name has led to before. One of them derives from that name.
+	Predecessors(presence.UserID) []presence.UserID
 }
 
 // SeesUser reports whether the holder may see u: oneself, a listed user, or a member of a listed group. The tenants'
@@ -45,10 +47,15 @@ func (g *Grant) SeesUser(u presence.UserID, d Directory) bool {
 	if u.Tenant != g.Holder.Tenant {
 		return false
 	}
-	if _, listed := slices.BinarySearch(g.Users, Key(u)); listed || g.AllUsers {
+	if g.AllUsers || g.lists(u) || slices.ContainsFunc(d.Predecessors(u), g.lists) {
 		return true
 	}
 	return slices.ContainsFunc(g.Groups, func(id string) bool { return id == All && d.Active(u) || d.IsMember(id, u) })
+}
+
+func (g *Grant) lists(u presence.UserID) bool {
+	_, listed := slices.BinarySearch(g.Users, Key(u))
+	return listed
 }
 
 // SeesGroup reports whether the holder may read and watch a group. The group All is the whole directory.
@@ -65,5 +72,5 @@ func (g *Grant) SeesRoom(name string) bool {
 	})
 }
 
-// FollowsDirectory reports whether a change of the directory can change the result of SeesUser.
+// FollowsDirectory reports whether a change of memberships can change the result of SeesUser.
 func (g *Grant) FollowsDirectory() bool { return g != nil && !g.AllUsers && len(g.Groups) > 0 }

@@ -5,6 +5,7 @@
 package addresses
 
 import (
+	"slices"
 	"strings"
 
 	"rollcall/internal/base/parse"
@@ -51,14 +52,17 @@ func User(s *directory.Snapshot, text string, naming Naming) (presence.UserID, b
 }
 
 // Aliases returns the other ids under which the user u may have been locked out: that of a mail address in lower case,
-// that of the directory's spelling of the name, and the person's former ids. name is the text from which u derives, or "".
-// s may be nil.
+// that of the directory's spelling of the name, the person's former ids, and those of the name's earlier holders who have not
+// taken their lock-out along to another name. name is the text from which u derives, or "". s may be nil.
 func Aliases(s *directory.Snapshot, u presence.UserID, name string) (ids []presence.UserID) {
 	if lower, ok := parse.LowerCaseAddress(u.Tenant, name); ok {
 		ids = append(ids, lower)
 	}
 	if s == nil {
 		return ids
+	}
+	if earlier := s.Predecessors(u); len(earlier) > 0 {
+		ids = slices.DeleteFunc(earlier, func(id presence.UserID) bool { _, retired := s.Successor(id); return retired })
 	}
 	if name != "" {
 		if listed, ok := s.Named(name); ok && listed != u {

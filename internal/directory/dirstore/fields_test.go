@@ -12,8 +12,8 @@ import (
 // A field that is added to Person fails this test until it is stored, compared, replicated and loaded.
 func TestEveryFieldOfAPersonIsKept(t *testing.T) {
 	_, variants := testkit.VaryFields(directory.Person{}, "Person.User", "Person.Source", "Person.ExpiresStated", "Person.Held", "Person.HeldStated", "Person.Deleted",
-		"Person.ActiveUnknown", "Person.Folded", "Person.Former", "Person.Photo", "Person.Own") // the store derives these
-	full, _ := testkit.VaryFields(directory.Person{})
+		"Person.ActiveUnknown", "Person.Folded", "Person.Former", "Person.Photo", "Person.Own", "Person.Edited", "Person.Assigned") // the store derives these
+	full, _ := testkit.VaryFields(directory.Person{}, "Person.Assigned")
 	valid := func(p directory.Person) directory.Person {
 		p.User, p.Source = user(1), directory.CSV
 		p.Mail, p.Addresses = "m"+p.Mail[2:]+"@example.com", []string{"a" + p.Addresses[0][2:] + "@example.com"}

@@ -105,13 +105,23 @@ func (r *resolver) followRename(from string, deleted *messages.Row) {
 	}
 	r.indexBatch()
 	for _, mri := range r.holders(id.left()) {
-		if target := r.row(directory.ListedRecord(mri)); live(target) && headOf(target.Value).identity == id {
+		if target := r.row(directory.ListedRecord(mri)); live(target) && headOf(target.Value).identity == id && !r.shareName(from, mri) {
 			combined := r.codec(mri).combine(target, deleted)
 			if r.add(combined); mri != from && headOf(combined.GetValue()).inactive && !headOf(target.Value).inactive {
 				r.lockOut(from, combined, activeAt(deleted))
 			}
 		}
 	}
+}
+
+// shareName reports whether two users have had one name in turn. They are different people, even with the same source id.
+func (r *resolver) shareName(a, b string) bool {
+	name := func(mri string) string {
+		record := directory.TenureRecord(mri)
+		record.Value = r.row(record).GetValue()
+		return record.TenureName()
+	}
+	return a != b && name(a) != "" && name(a) == name(b)
 }
 
 // indexBatch makes holders find the entries of the batch too.
@@ -161,8 +171,9 @@ func (r *resolver) deactivateTwins(entry *messages.Row) {
 	if !h.inactive || h.sourceID == "" {
 		return
 	}
+	own, _ := recordOf(entry)
 	for _, mri := range r.holders(h.left()) {
-		if twin := r.row(directory.ListedRecord(mri)); headOf(twin.GetValue()).identity == h.identity {
+		if twin := r.row(directory.ListedRecord(mri)); headOf(twin.GetValue()).identity == h.identity && !r.shareName(own.Person(), mri) {
 			r.add(r.codec(mri).inheritState(twin, entry))
 		}
 	}

@@ -51,10 +51,18 @@ func erase(item *replicated.Item, erasedAt func(presence.UserID) uint64) *messag
 	if at == 0 {
 		return nil
 	}
-	if record, _ := recordOf(item.Row); createdAt(item.Row, &record) > at {
+	record, _ := recordOf(item.Row)
+	switch created := createdAt(item.Row, &record); {
+	case created > at:
 		return nil
+	case !record.IsTenure() || created <= erasedAt(presence.UserID{Tenant: u.Tenant}):
+		return deletion(item.Row, at)
 	}
-	return deletion(item.Row, at)
+	// Without the tenure, the name would lead to an earlier holder again.
+	if value := record.ErasedTenure(); !bytes.Equal(value, item.Value) {
+		return replicated.Successor(item.Row, value)
+	}
+	return nil
 }
 
 func isGroup(r *messages.Row) bool {

@@ -159,7 +159,10 @@ func (r *resolver) continues(lost *messages.Row) bool {
 		return false
 	}
 	r.indexBatch()
-	return slices.ContainsFunc(r.holders(id.left()), func(mri string) bool { return same(r.row(directory.ListedRecord(mri))) })
+	own, _ := recordOf(lost)
+	return slices.ContainsFunc(r.holders(id.left()), func(mri string) bool {
+		return same(r.row(directory.ListedRecord(mri))) && !r.shareName(own.Person(), mri)
+	})
 }
 
 // unlifted returns what still restricts in a user's claims, and when that was written.

@@ -118,3 +118,34 @@ func TestReapplyLeavesOneEntryOfARenamedPerson(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreGivesANewcomerNothingOfHerPredecessor(t *testing.T) {
+	testkit.Slow(t)
+	const address = "mia@example.com"
+	tenant := presence.TenantID{1}
+	r := restoration{Data: t.TempDir(), Files: []string{filepath.Join(t.TempDir(), "monday")}, Reapply: []string{t.TempDir()}}
+	n := gatewaytest.Start(t, gatewaytest.Options{Dir: r.Reapply[0]})
+	mia, _ := presence.NamedUser(tenant, address)
+	list := func(id, name string) presence.UserID {
+		p := directory.Person{User: mia, Source: directory.CSV, SourceID: address, ExternalID: id, DisplayName: name}
+		n.Front.Directory.Of(tenant).Respell(&p, address)
+		_, err := n.Front.Directory.Apply(t.Context(), tenant, directory.Change{People: []directory.Person{p}})
+		testkit.Must(t, err)
+		return n.Front.Directory.Of(tenant).SignsInAs(mia, address)
+	}
+	testkit.Must(t, n.Front.Directory.SetEnabled(t.Context(), tenant, true))
+	list("3", "Mia Old")
+	testkit.Must(t, (&Backup{Admin: []string{n.Admin}, Output: r.Files[0]}).Run(t.Context(), io.Discard, io.Discard))
+	newcomer := list("4", "Maria Ink")
+	testkit.Must(t, n.Close())
+	_, err := r.Run(t.Context(), nil, display.NewProgress(io.Discard))
+	testkit.Must(t, err)
+
+	n = gatewaytest.Start(t, gatewaytest.Options{Dir: r.Data})
+	if people := n.Front.Directory.Of(tenant); newcomer == mia || people.SignsInAs(mia, address) != newcomer || !people.Gone(mia) {
+		t.Errorf("after the restore, the address leads to %v", people.SignsInAs(mia, address))
+	}
+	if list("4", "Maria Ink") != newcomer || n.Front.Directory.Of(tenant).Counts().Entries() != 1 {
+		t.Error("the next import does not leave the newcomer alone with her id")
+	}
+}

@@ -38,7 +38,8 @@ type Import struct {
 	teamless int                // active people who lose their last group
 	stillIn  directory.Mentions // people whom the file deactivates in vain, because SCIM or LDAP provides them
 
-	undated directory.Mentions // likewise for a leaving date
+	undated    directory.Mentions // likewise for a leaving date
+	newHolders directory.Mentions // people who take over another person's address or login name
 
 	refused  []Effect
 	formerly map[presence.UserID]presence.UserID // by the user of a row, that of the entry which it replaces, if they differ
@@ -53,6 +54,7 @@ func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 	if err := f.keepMemberOf(s, teams); err != nil {
 		return nil, err
 	}
+	f, renames := f.assign(s)
 	m := &Import{
 		Skipped: f.skipped, Warnings: slices.Clone(f.warnings),
 		file: f, before: s, present: make(map[presence.UserID]bool, len(f.rows)), teams: teams, ids: map[string]string{},
@@ -61,7 +63,7 @@ func (f *File) Import(s *directory.Snapshot, maxRemovals int) (*Import, error) {
 	if err := m.selectGroups(); err != nil {
 		return nil, err
 	}
-	m.Change.Fields, m.Change.Renames = f.columns.stated(), f.renames(s)
+	m.Change.Fields, m.Change.Renames = f.columns.stated(), renames
 	m.Change.Now = f.options.Now
 	m.Change.Memory = f.memoryLeft()
 	m.Change.People = make([]directory.Person, 0, len(f.rows))
@@ -112,6 +114,7 @@ func (m *Import) warnOfStates() {
 	}{
 		{m.stillIn, "Not deactivated, because SCIM or LDAP provides them: %s. Deactivate them there."},
 		{m.undated, "The leaving date has no effect, because SCIM or LDAP provides them: %s. Deactivate them there on that day."},
+		{m.newHolders, "Given a new user id, because their address or login name has been another person's: %s."},
 	} {
 		if w.people.Count > 0 {
 			m.Warnings = append(m.Warnings, fmt.Sprintf(w.format, w.people))
@@ -137,6 +140,9 @@ func (m *Import) addRow(one *row) error {
 		m.present[one.person.User] = true
 		return nil
 	}
+	if doubt := p.Assigned.Refusal(); doubt != nil && !former.User.Valid() {
+		one.verdict.refusal = cmp.Or(one.verdict.refusal, doubt.Reason)
+	}
 	if one.verdict.refusal != "" {
 		m.refuse(one, &p)
 		return nil
@@ -152,12 +158,10 @@ func (m *Import) addRow(one *row) error {
 		}
 		return nil
 	}
-	if former, ok := m.before.BySourceID(directory.CSV, p.SourceID); ok && old.Source != directory.CSV {
+	if from := m.before.Moved(&p, renamed); from.Valid() && old.Source != directory.CSV {
 		// An earlier file listed the same person under a different user id. Treat that entry as the old one, because
 		// the directory will move it to this row's user id.
-		old, exists = former, true
-	} else if isRename {
-		old, exists = m.before.Person(renamed)
+		old, exists = m.before.Person(from)
 	}
 	m.replace(one, p, &old, exists)
 	return nil
@@ -206,6 +210,9 @@ func (m *Import) replace(one *row, p directory.Person, old *directory.Person, ex
 	}
 	if old.Source == directory.CSV {
 		m.losses.Replace(&p, old)
+	}
+	if p.Assigned.TakesName() {
+		m.newHolders.Add(&p)
 	}
 	m.present[p.User] = true
 	m.teams.Move(old.User, p.User)

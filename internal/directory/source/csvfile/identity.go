@@ -19,20 +19,30 @@ func (o *Options) naming() directory.Naming {
 // changes the address or login name by which the person signs in, former is the person's entry. With an error, the user is
 // the one that the row names.
 func (f *File) identify(s *directory.Snapshot, one *row) (p, former directory.Person, err error) {
+	p, former, err = f.named(s, one)
+	if f.assignments != nil {
+		p.Accept(f.assignments[one.number])
+	}
+	return p, former, err
+}
+
+// named is like identify, but the user is whoever has had the row's name so far.
+func (f *File) named(s *directory.Snapshot, one *row) (p, former directory.Person, err error) {
 	p, naming, claim := one.person, f.options.naming(), one.name
 	p.SourceID = sourceID(one)
 	if claim == "" {
 		u, _ := s.Successor(p.User) // an export may be imported again after it has renamed somebody
 		old, known := s.Person(cmp.Or(u, p.User))
+		p.Edited = known
 		switch was, is := naming.Of(&old), naming.Of(&p); {
 		case !p.User.Valid() || is == "":
 			return p, former, nil
-		case !known && !s.Deleted(p.User) && !s.IsNamed(&p, is):
-			claim = is
+		case !known && !s.Deleted(p.User) && !s.IsNamed(&p, is), !old.Source.Listed() && s.Holder(p.User, "") != p.User:
+			claim, p.Edited = is, false
 		case !known || !f.IsExport() || old.Source > directory.CSV || !s.IsNamed(&old, was):
 			return p, former, nil
 		case strings.EqualFold(was, is):
-			p.User = old.User
+			p.User, p.Folded = old.User, old.Folded
 			return p, former, nil
 		default:
 			claim, former = is, old

@@ -45,10 +45,10 @@ func (f *File) storedFor(s *directory.Snapshot, one *row, renames map[presence.U
 		return directory.Person{}
 	}
 	p, _, _ := f.identify(s, one) // Import reports the error
-	if old, ok := s.BySourceID(directory.CSV, p.SourceID); ok {
+	u := cmp.Or(s.Moved(&p, renames[p.User]), p.User)
+	if old, ok := s.Inherited(&p); ok && u == p.User {
 		return old
 	}
-	u := cmp.Or(renames[p.User], p.User)
 	old, ok := s.Person(u)
 	if !ok {
 		old, _ = s.Restricted(u)

@@ -23,6 +23,8 @@ const maxErrors = 20
 
 // File is a list of people.
 type File struct {
+	assignments map[int]directory.Assignment // by row number; nil except in a result of assign
+
 	Layout Layout
 
 	tenant   presence.TenantID

@@ -8,13 +8,30 @@ import (
 	"rollcall/presence"
 )
 
-// renames returns Change.Renames: the people whose address or login name was edited in an export, or whom an id shows to have
-// a new one.
+// assign decides who the rows are. It returns a copy of f whose rows have their final users, and Change.Renames.
+func (f *File) assign(s *directory.Snapshot) (*File, map[presence.UserID]presence.UserID) {
+	renames, assigned := f.renames(s), *f
+	assigned.assignments = s.Assign(func(yield func(int, *directory.Person) bool) {
+		var p directory.Person // one variable for all, because the pointer to it escapes
+		for i := 0; f.options.Names && i < len(f.rows); i++ {
+			p, _, _ = f.identify(s, &f.rows[i]) // Import reports the error
+			if f.columns.keyOf(fieldID) == headerRowNumber {
+				p.ExternalID = ""
+			}
+			if holder, _ := s.Person(p.User); holder.Source <= directory.CSV && !yield(f.rows[i].number, &p) {
+				return
+			}
+		}
+	}, renames)
+	return &assigned, renames
+}
+
+// renames returns the people whose address or login name was edited in an export, or whom an id shows to have a new one.
 func (f *File) renames(s *directory.Snapshot) map[presence.UserID]presence.UserID {
 	found := f.renamesByID(s)
 	for i := 0; f.IsExport() && i < len(f.rows); i++ {
 		if p, former, _ := f.identify(s, &f.rows[i]); former.User.Valid() { // Import reports the error
-			if holder, _ := s.Person(p.User); !holder.Source.Listed() {
+			if holder, _ := s.Person(p.User); holder.Source <= directory.CSV {
 				found[p.User] = former.User
 			}
 		}
@@ -27,7 +44,10 @@ func (f *File) renames(s *directory.Snapshot) map[presence.UserID]presence.UserI
 // A rename hands over a person's data, and an id such as an employee number may be reused, or be that of another company's
 // file. So the first name must stay, and most of the file's other known ids must still mean the same people.
 func (f *File) renamesByID(s *directory.Snapshot) map[presence.UserID]presence.UserID {
-	found, listed := map[presence.UserID]presence.UserID{}, map[presence.UserID]bool{}
+	found := map[presence.UserID]presence.UserID{}
+	listed := map[presence.UserID]bool{}    // a row stands for the user's person
+	namesakes := map[presence.UserID]bool{} // a row has the user's address and name, and another id
+	married := map[presence.UserID]bool{}   // the row with the user's id has another name
 	if !f.columns.has(fieldID) || f.columns.keyOf(fieldID) == headerRowNumber {
 		return found
 	}
@@ -39,8 +59,15 @@ func (f *File) renamesByID(s *directory.Snapshot) map[presence.UserID]presence.U
 	for i := range f.rows {
 		p, _, _ := f.identify(s, &f.rows[i]) // Import reports the error
 		own, _ := s.Person(p.User)
-		bySource, moves := s.BySourceID(directory.CSV, p.SourceID)
-		if listed[p.User], listed[bySource.User] = true, true; rows[p.ExternalID] > 1 {
+		moved := s.Moved(&p, presence.UserID{})
+		taken := own.Source == directory.CSV && own.ExternalID != "" && p.ExternalID != "" && own.ExternalID != p.ExternalID
+		listed[p.User], namesakes[p.User] = listed[p.User] || !taken, taken && own.Name() == p.Name()
+		if bySource, _ := s.Person(moved); moved.Valid() && !isOther(&bySource, &p) {
+			listed[moved] = true
+		} else {
+			moved = presence.UserID{}
+		}
+		if rows[p.ExternalID] > 1 {
 			continue
 		}
 		holders := slices.DeleteFunc(s.Find(directory.FieldExternalID, p.ExternalID), func(p directory.Person) bool { return p.Source != directory.CSV })
@@ -55,13 +82,21 @@ func (f *File) renamesByID(s *directory.Snapshot) map[presence.UserID]presence.U
 		} else if !sameFirstName {
 			differing++
 		}
-		if !moves && !own.Source.Listed() && sameFirstName {
-			found[p.User] = old.User
+		if !moved.Valid() && (taken || !own.Source.Listed()) && sameFirstName && old.User != p.User {
+			found[p.User], married[old.User] = old.User, old.Name() != p.Name()
 		}
 	}
 	if differing > 0 && differing >= agreeing {
 		clear(found)
 	}
-	maps.DeleteFunc(found, func(_, former presence.UserID) bool { return listed[former] })
+	maps.DeleteFunc(found, func(to, former presence.UserID) bool {
+		// Where ids and names disagree, it may be the ids that have changed.
+		return listed[former] || married[former] && (namesakes[former] || namesakes[to])
+	})
 	return found
+}
+
+// isOther reports whether two entries differ in both the id and the first name.
+func isOther(a, b *directory.Person) bool {
+	return a.ExternalID != "" && a.ExternalID != b.ExternalID && directory.FirstName(a) != directory.FirstName(b)
 }

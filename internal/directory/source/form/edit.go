@@ -75,7 +75,7 @@ func (e *Edit) Plan(s *directory.Snapshot, old directory.Person, n directory.Nam
 	}
 	ed := &editor{Edit: e, before: s, naming: n, old: old, person: old, change: directory.Change{Explicit: true, Now: now}}
 	ed.person.Source = directory.CSV
-	for _, step := range []func() error{ed.setTexts, ed.identify, ed.setStanding, ed.setTeams} {
+	for _, step := range []func() error{ed.setTexts, ed.identify, ed.assign, ed.setStanding, ed.setTeams} {
 		if err := step(); err != nil {
 			return c, nil, ed.atField(err)
 		}
@@ -181,6 +181,13 @@ func (ed *editor) identify() error {
 		ed.change.Renames = map[presence.UserID]presence.UserID{p.User: ed.old.User}
 	}
 	return ed.checkHolder(field)
+}
+
+// assign gives the person an id of their own if their address or login name has been somebody else's.
+func (ed *editor) assign() error {
+	ed.person.Edited = ed.old.User.Valid()
+	ed.before.AssignOne(&ed.person, ed.change.Renames)
+	return nil // the plan reports a refusal
 }
 
 // checkHolder refuses an id that is somebody else's. An entry from a sign-in with the same first name is the person's own.

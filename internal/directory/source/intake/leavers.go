@@ -34,6 +34,12 @@ func NewDeactivations(s *directory.Snapshot) *Deactivations {
 // Add deactivates p's user. If the source has p's SourceID under another user, that entry moves, so that both ids are
 // out. Add stores none of p's details, because they may be the cause of the refusal.
 func (d *Deactivations) Add(p *directory.Person) {
+	if p.Assigned.TakesName() { // nobody has the new id yet
+		if stored, moves := d.before.Person(d.before.Moved(p, presence.UserID{})); moves {
+			d.Add(&stored)
+		}
+		return
+	}
 	if d.seen[p.User] {
 		return
 	}

@@ -241,4 +241,19 @@ func (l *listing) resolveDuplicates() {
 		}
 	}
 	l.accounts = slices.DeleteFunc(l.accounts, func(a *account) bool { return l.byUser[a.User] != a })
+	l.assignUsers()
+}
+
+// assignUsers gives an id of its own to each account that has another person's name. The index by user keeps that person's id too.
+func (l *listing) assignUsers() {
+	found := l.current.Assign(func(yield func(int, *directory.Person) bool) {
+		for i := 0; i < len(l.accounts) && yield(i, &l.accounts[i].Person); i++ {
+		}
+	}, nil)
+	for i, a := range l.accounts {
+		if a.Accept(found[i]); a.Assigned.TakesName() {
+			l.byUser[a.User], l.personByDN[canonical(a.dn)], l.personByUID[a.uid] = a, a.User, a.User
+			l.warn(a.dn, "gets a new user id, because its %s has been another person's", l.config.UserAttribute)
+		}
+	}
 }

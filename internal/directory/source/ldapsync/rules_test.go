@@ -74,7 +74,7 @@ func (s *server) sync(o Options) Report {
 }
 
 func (s *server) entry(uid string) directory.Person {
-	u, _ := presence.NamedUser(tenant, uid)
+	u, _ := s.directory.Of(tenant).Named(uid)
 	p, _ := s.directory.Of(tenant).Person(u)
 	return p
 }
@@ -166,7 +166,6 @@ func TestNothingHoldsUpOrCausesADeactivation(t *testing.T) {
 		"failed group search":  {spoil: func(s *server) { s.groupsErr = errors.New("busy") }},
 		"referral":             {spoil: func(s *server) { s.referrals = []string{"ldap://b/ou=b"}; delete(s.people, "p0") }},
 		"failed people search": {fails: true, spoil: func(s *server) { s.peopleErr = errors.New("busy"); delete(s.people, "p0") }},
-		"chain of renames":     {fails: true, spoil: func(s *server) { s.people["p0"]["uid"], s.people["p2"]["uid"] = []string{"p2"}, []string{"p3"} }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newServer(t, 3, teamsGroups)
@@ -183,6 +182,20 @@ func TestNothingHoldsUpOrCausesADeactivation(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAChainOfRenamesIsOneSync(t *testing.T) {
+	s := newServer(t, 3, teamsGroups)
+	first, second := s.entry("p0").User, s.entry("p2").User
+	s.people["p0"]["uid"], s.people["p2"]["uid"] = []string{"p2"}, []string{"p3"}
+	if report := s.sync(Options{}); report.Renamed != 2 || report.Joined+report.Left != 0 {
+		t.Errorf("got %+v", report)
+	}
+	for former, now := range map[presence.UserID]string{first: "p2", second: "p3"} {
+		if to, _ := s.directory.Of(tenant).Successor(former); to != s.entry(now).User {
+			t.Errorf("%s does not succeed %v", now, former)
+		}
 	}
 }
 

@@ -101,5 +101,7 @@ func TestLDAPEndsOnlyALockOutThatIsKnownToBeItsOwn(t *testing.T) {
 	if report := s.sync(Options{}); report.KeptOut.Count != 1 {
 		t.Errorf("got %+v", report)
 	}
-	s.wantOut("bob")
+	if !s.entry("bob").Inactive || s.entry("ada").Inactive {
+		t.Errorf("got %+v and %+v", s.entry("ada"), s.entry("bob"))
+	}
 }

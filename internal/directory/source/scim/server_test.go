@@ -92,7 +92,7 @@ func (s *sender) find(kind, filter string) []any {
 }
 
 func (s *sender) person(claim string) directory.Person {
-	u, _ := presence.NamedUser(home, claim)
+	u, _ := s.memory[home].Named(claim)
 	if claim == adaGUID {
 		u.MRI = "8:orgid:" + claim
 	}

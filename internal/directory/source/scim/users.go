@@ -214,6 +214,7 @@ func (r *request) changeFor(s *directory.Snapshot, d *draft) (c directory.Change
 		}
 		return c, attributeError{err, r.userKey}
 	}
+	s.AssignOne(&p, nil)
 	if d.old == nil {
 		p.SourceID = newID(r.tenant, p.User.MRI, func(id string) bool { _, ok := s.BySourceID(directory.SCIM, id); return ok })
 	}

@@ -46,6 +46,7 @@ var recordKinds = map[byte]func(*Ledger, *messages.Row){
 	'o': (*Ledger).addProfile, // a person's own photo
 	'n': (*Ledger).addProfile, // a person's own phone
 	'z': (*Ledger).addProfile, // a person's own time zone
+	't': (*Ledger).addRemoval, // who has had a name; without it, the name's next holder would get the restored user
 	's': (*Ledger).addSwitch,
 	'w': (*Ledger).addClearing, // the deletion of all entries, which is undone
 

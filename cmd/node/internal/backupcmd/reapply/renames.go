@@ -2,6 +2,7 @@ package reapply
 
 import (
 	"cmp"
+	"slices"
 
 	"rollcall/internal/directory"
 	"rollcall/internal/directory/dirstore"
@@ -13,6 +14,7 @@ import (
 type identity struct {
 	sourceKey
 	former []string // MRIs
+	name   string   // the MRI that derives from the name in lower case
 }
 
 // sourceKey names a person at a source.
@@ -23,7 +25,7 @@ type sourceKey struct {
 }
 
 func identityOf(p *directory.Person) identity {
-	return identity{sourceKey{p.User.Tenant, p.Source, p.SourceID}, p.Former}
+	return identity{sourceKey{p.User.Tenant, p.Source, p.SourceID}, p.Former, cmp.Or(p.Folded, p.User.MRI)}
 }
 
 // people has the entry that counts for each user.
@@ -78,7 +80,9 @@ func (l *Ledger) renamesSince(old *Ledger) renames {
 		holders[entry.sourceKey] = u
 	}
 	for from, entry := range before {
-		if to, ok := holders[entry.sourceKey]; ok && entry.id != "" && now[from].sourceKey != entry.sourceKey {
+		to, ok := holders[entry.sourceKey]
+		newcomer := now[to].name == entry.name && !slices.Contains(now[to].former, from.MRI) // a key may go with the name
+		if ok && entry.id != "" && now[from].sourceKey != entry.sourceKey && !newcomer {
 			r.later[from] = to
 		}
 	}
