@@ -241,3 +241,33 @@ func TestEveryLeaverIsNamedButNotEveryNewcomer(t *testing.T) {
 		t.Errorf("of 150 leavers, %d are listed and %d are not", len(e.List), e.Unlisted)
 	}
 }
+
+func TestAnotherEmployeeIDLocksOutNobodyWhoWorksHere(t *testing.T) {
+	const header = "Employee ID,Name,Email,Status,Hire Date,Termination Date\n8,Bob Marsh,bob@example.com,Active,,\n"
+	const working, leaver = "1,Ada Lake,a@example.com,Active,,\n", "1,Ada Lake,a@example.com,Terminated,2020-01-01,2027-02-28\n"
+	o := at(t, "2027-03-10 12:00")
+	for _, c := range []struct {
+		stored, row, holder, effects string
+		keepsID                      bool
+	}{
+		{working, "2,Ada Lake,a@example.com,Active,2027-03-01,\n", "Ada Lake", "updated", true}, // a change of contract
+		{working, "2,Ada Lake,a@example.com,Active,2027-03-09,\n", "Ada Lake", "refused", true}, // perhaps a namesake
+		{working, "2,Alex Roy,a@example.com,Active,2027-03-01,\n", "Alex Roy", "added lockedOut", false},
+		{leaver, "2,Ada Lake,a@example.com,Active,2027-03-01,\n", "Ada Lake", "letIn updated", true},
+		{leaver, "2,Ada Lake,a@example.com,Active,2027-03-09,\n", "Ada Lake", "added", false},
+		{leaver, "2,Alex Roy,a@example.com,,2027-03-01,\n", "Alex Roy", "added", false},
+	} {
+		s, m, err := load(mustLoad(t, nil, header+c.stored, o), header+leaver+c.row, o, 0)
+		testkit.Must(t, err)
+		var kinds []string
+		for _, e := range effectsOf(m, s).List {
+			kinds = append(kinds, e.Kind)
+		}
+		s = mustLoad(t, s, header+leaver+c.row, o) // the next night
+		u, _ := s.Named("a@example.com")
+		p, _ := s.Person(u)
+		if p.Name() != c.holder || p.Standing().Restricts() || (u == named("a@example.com")) != c.keepsID || strings.Join(kinds, " ") != c.effects {
+			t.Errorf("%q after %q: got %v, and the address is that of %+v", c.row, c.stored, kinds, p)
+		}
+	}
+}

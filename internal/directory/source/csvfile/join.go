@@ -78,6 +78,9 @@ func (r *reader) join(indexes []int) *row {
 		case best.state == past:
 		case other.terms.status == blocked && (other.end == 0 || other.end > r.options.Now.Unix()):
 			best.conflict = fmt.Sprintf("lets the person in, but row %d deactivates them", other.number)
+		case other.end != 0 && other.end <= best.start && best.start-other.end <= weekend:
+			// Some systems give each contract a new id. Nobody gives a leaver's address to a namesake that quickly.
+			best.renumbered = best.renumbered || other.person.Name() == best.person.Name() && other.person.ExternalID != best.person.ExternalID
 		}
 	}
 	switch next := slices.IndexFunc(first, func(c contract) bool { return c.state == future }); {

@@ -56,6 +56,7 @@ type row struct {
 	name       string           // the text from which the user's id is derived; empty if the file has the id
 	terms      terms
 	verdict    verdict // set by settle; until then, person.Inactive only says that the row may deactivate
+	renumbered bool    // another row shows that the person has had another id until this employment began
 	conflict   string  // how another row of the person contradicts this one
 	coded      bool    // it deactivates by a digit, which has no fixed meaning if the column has other codes too
 	managed    bool    // the row is from an export, and says that SCIM or LDAP provided the person

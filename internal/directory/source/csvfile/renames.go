@@ -18,6 +18,7 @@ func (f *File) assign(s *directory.Snapshot) (*File, map[presence.UserID]presenc
 			if f.columns.keyOf(fieldID) == headerRowNumber {
 				p.ExternalID = ""
 			}
+			p.Edited = p.Edited || f.rows[i].renumbered
 			if holder, _ := s.Person(p.User); holder.Source <= directory.CSV && !yield(f.rows[i].number, &p) {
 				return
 			}
