@@ -12,10 +12,7 @@ async function list(node: Node, ...rows: string[]): Promise<void> {
   await node.command('directory', 'import', await node.write('people.csv', [HEADER, ...rows].join('\n')));
 }
 
-test('names, teams, favourites and leave reach two tabs and another browser', async ({
-  node,
-  open,
-}) => {
+test('names, teams, favourites and leave reach two tabs and another browser', async ({ node, open }) => {
   await list(node, `${ALICE},Alice Archer,Sales,`, `${ADA},Ada Lovelace,Research,`);
   const first = await open('alice&simulate=no#everybody');
   await connected(first);

@@ -16,7 +16,9 @@ export const company = new Store<Company>({});
 
 /** Reads what a node tells a visitor who is not signed in. After a failure the page keeps what it has. */
 export function readPublicCompany(): void {
-  fetch('v1/company').then(async (got) => got.ok && company.set((await got.json()) as Company)).catch(() => {});
+  fetch('v1/company')
+    .then(async (got) => got.ok && company.set((await got.json()) as Company))
+    .catch(() => {});
 }
 
 /** Follows the company of the connection's token. */

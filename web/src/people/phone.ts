@@ -12,7 +12,8 @@ const COMPLETE = 7; // digits without prefixes from which a number is more than 
 const LONGEST = 15; // digits
 
 const SEPARATORS = /\s*(?:[/|;,\n]|\bor\b|\boder\b)\s*|\s+(?=\(?\+)/g;
-const NUMBER = /^(\(?\+?[\d\s()./\p{Pd}−]+?)(?:[\s,;]*(?:x|ext|extn|extension|dw|durchwahl|#|,|;)[\s.:=]*(\d{1,6}))?$/iu;
+const NUMBER =
+  /^(\(?\+?[\d\s()./\p{Pd}−]+?)(?:[\s,;]*(?:x|ext|extn|extension|dw|durchwahl|#|,|;)[\s.:=]*(\d{1,6}))?$/iu;
 /** Where several carriers compete, 001, 0011, 002 and others are whole prefixes, which a country code follows. */
 const CARRIER_PREFIX = /^00(?:11?|\d(?=\D))/;
 
