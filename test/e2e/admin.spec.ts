@@ -103,7 +103,9 @@ test('a help desk finds out why a person is shown so, and locks them out', { tag
     await expect(region(page, 'Devices')).toContainText(/Browser .*connected since.*Node n2/);
     await page.getByText('What it was sent about').click();
     await expect(region(page, 'Devices').getByRole('row', { name: 'Bob Baker' })).toContainText('Available');
-    await expect(region(page, 'Who has received').getByRole('row', { name: 'Bob Baker' })).toContainText(/n3(received|not confirmed)/);
+    const bobIn = (table: string) => page.getByRole('group', { name: table }).getByRole('row', { name: 'Bob Baker' });
+    await expect(bobIn('Watchers')).toContainText(/n3(received|not confirmed)/);
+    await expect(bobIn('Lists and rooms')).toContainText('Everybody');
     await expect(region(page, 'Why this status')).not.toContainText(/InACall|\bYour\b|preferred status/);
     await expect(page.locator('main img')).toHaveCount(0);
     await inspect(page, 'person', 'light');

@@ -133,14 +133,13 @@ function Views({ delivery: { viewers = 0, views = [] }, nameOf }: { delivery: De
   return (
     <>
       <p>{counted(viewers, 'device')} {viewers === 1 ? 'has' : 'have'} this person in a team’s list or in a room.</p>
-      <Table label="Lists and rooms" columns={['Viewer', 'Shown in', 'Last sent', 'Device', 'Node']}>
+      <Table label="Lists and rooms" columns={['Viewer', 'Shown in', 'Last sent', 'Device']}>
         {views.map((view) => (
           <tr>
             <td><a href={linkToPerson(view.user)}><bdi>{nameOf(view.user, view.name)}</bdi></a></td>
             <td><bdi>{view.room ? `Room ${view.room}` : (view.groupName ?? 'Everybody')}</bdi></td>
             <td>{view.availability ? <Shown change={view} /> : <span class="muted">Only counted</span>}</td>
-            <td><Device device={view} /></td>
-            <td>{view.node}</td>
+            <td><Device device={view} /> at {view.node}</td>
           </tr>
         ))}
       </Table>

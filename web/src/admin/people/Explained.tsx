@@ -114,7 +114,7 @@ function Reasons({ explanation: { next, viewer: view, warnings, sources }, past,
       <div>
         <h3>{t(past ? 'whatFollowed' : 'whatNext')}</h3>
         {next
-          ? <p><Sign presence={next} /> {t('statusAt', { status: statusText(next), time: when(next.at) })} <span class="muted sentence">{exact ? next.cause : optional(`cause_${next.kind}`)}</span></p>
+          ? <p><Sign presence={next} /> {t('statusAt', { status: statusText(next), time: when(next.at) })} {exact && <span class="muted">({next.cause})</span>}</p>
           : <p>{t(past ? 'nothingFollowed' : 'nothingNext')}</p>}
       </div>
     </>
