@@ -197,6 +197,14 @@ func (h *holder) rename() {
 	h.asApp(http.MethodPut, "/scim/v2/Users/"+id, `{"externalId":"eve@example.com","userName":"eve@example.com"}`)
 }
 
+// reuseName gives a deleted person's name to a newcomer. Once the directory is off, no entry leads to her id.
+func (h *holder) reuseName() {
+	h.asApp(http.MethodDelete, "/scim/v2/Users/"+h.provision("ada@example.com", `"displayName":"Ada King"`), "")
+	h.provision("ada@example.com", `"displayName":"Adam Fox","active":true`)
+	h.keep("user", h.send(http.MethodGet, "/v1/people/ada@example.com", ""))
+	h.operate(http.MethodPut, "directory?enabled=false", "")
+}
+
 func (h *holder) revokeTwoAndLiftOne() {
 	h.fail(h.revocation(h.ctx, h.node, http.MethodPut, me))
 	h.fail(h.revocation(h.ctx, h.node, http.MethodPut, colleague))

@@ -212,6 +212,13 @@ var everyStoredKind = map[string]storedKind{
 		find: func(h *holder) string {
 			return h.admits(h.named("ada@example.com")) + ", " + h.admits(h.named("eve@example.com"))
 		}},
+	"reused name": {since: "2.0.0", store: (*holder).reuseName, want: []string{"the newcomer's id"},
+		find: func(h *holder) string {
+			own := h.call(http.MethodGet, h.node.url("/v1/me"), h.cluster.issuer.sign(h.tenant, 0, object{
+				"oid": "ada@example.com", "scp": "Presence.Read", "iat": time.Now().Unix() + 1,
+			}), "")
+			return pick(strings.Contains(own, `"user":"`+h.kept["user"]+`"`), "the newcomer's id", own)
+		}},
 	"suspension": lockOut("1.1.0", func(h *holder) { h.asApp(http.MethodPost, "/v1/tenant/suspend", "") }),
 	"withdrawal": {since: "1.0.0", life: expiring, find: func(h *holder) string { return h.admits(h.person(me)) }, want: []string{"refused"},
 		store: func(h *holder) {
