@@ -143,7 +143,7 @@ function Details({
         )}
       </dl>
       {entry.deleted && (
-        <p class="muted">The list keeps only their id, {shortID(entry.user)}, so that they stay locked out.</p>
+        <p class="muted">The list keeps their id, {shortID(entry.user)}, so that they stay locked out.</p>
       )}
       {owner && <p class="muted">These fields come from {owner}. Change them there.</p>}
       <a href={linkToPerson(entry.user)}>Why they are shown as they are, and their devices</a>
