@@ -167,5 +167,5 @@ func TestAnImportSaysWhoIsListedAgainButLockedOut(t *testing.T) {
 	n.apply(home, directory.Change{People: []directory.Person{ada}})
 	n.has(load("false"), "^200")
 	n.put(n.admin+"/admin/v1/revocations?user="+user(2).MRI+"&"+tenant, "")
-	n.has(load("true"), `^200.*locked out until you let them in: [^.]*Bert`)
+	n.has(load("true"), `^200.*"kind":"keptOut","name":"[^"]*Bert[^}]*locked out until you let them in`)
 }
