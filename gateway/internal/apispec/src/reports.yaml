@@ -569,7 +569,7 @@ components:
               kind:
                 type: string
                 description: All take effect at once, except that leaves signs the person out at the given time. stays withdraws a leaving date.
-                enum: [refused, lockedOut, removed, leaves, stays, letIn, keptOut, renamed, addedInactive, added, updated, teamAdded, teamRenamed, teamRemoved]
+                x-extensible-enum: [refused, lockedOut, removed, leaves, stays, letIn, keptOut, renamed, addedInactive, added, updated, teamAdded, teamRenamed, teamRemoved]
               name: *string
               address: {type: string, description: "The mail address or the user name, unless that is the name."}
               at: {type: string, format: date-time, description: "The leaving date, with the offset of the person's time zone."}
