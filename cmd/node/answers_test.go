@@ -133,14 +133,23 @@ func TestEveryCommandTakesAUserInTheSameForms(t *testing.T) {
 	n.says(`^erased: BOB`, "erase", "BOB@example.com") // without a directory, the address is also tried in lower case
 	n.says(`never seen`, "explain", aliceLower)
 
-	var report struct{ User string }
-	if _, out := n.run("delivery", aliceAddress, "--json"); json.Unmarshal([]byte(out), &report) != nil {
-		t.Fatal(out)
+	identify := func() (guid string, forms []string) {
+		var report struct{ User string }
+		if _, out := n.run("delivery", aliceAddress, "--json"); json.Unmarshal([]byte(out), &report) != nil {
+			t.Fatal(out)
+		}
+		tenant, mri, _ := strings.Cut(report.User, "/")
+		guid = strings.TrimPrefix(mri, "8:orgid:")
+		return guid, []string{strings.ToUpper(guid), report.User, strings.ToUpper(aliceAddress), tenant + "/" + aliceLower}
 	}
-	tenant, mri, _ := strings.Cut(report.User, "/")
-	guid := strings.TrimPrefix(mri, "8:orgid:")
+	guid, forms := identify()
 	people := saveCSV(t, "Rollcall ID,Name,Email\n"+guid+",Alice,"+aliceAddress+"\n")
 	list := func() { n.says("ok$", "directory", "import", people) }
+	// Nothing recognises a person who has been removed and erased, so the next holder of the address gets a new id.
+	listAfresh := func() {
+		list()
+		guid, forms = identify()
+	}
 	connect := func() { n.socket("", alice, `"batch"`, `{"type":"watch","id":1,"add":["bob@example.com"]}`) }
 	n.says("is on", "directory", "on")
 	list()
@@ -148,7 +157,6 @@ func TestEveryCommandTakesAUserInTheSameForms(t *testing.T) {
 	n.socket("", bob, `"batch"`, `{"type":"watch","id":1,"add":["`+aliceAddress+`"]}`)
 	n.answers("^20", alice, "POST /v1/me/keys", `{"name":"Lamp"}`)
 
-	forms := []string{strings.ToUpper(guid), report.User, strings.ToUpper(aliceAddress), tenant + "/" + aliceLower}
 	for i, form := range forms {
 		note := fmt.Sprint("note ", i)
 		n.says("ok$", "publish", "--server", n.url, "--token", app, "--user", form, "--note", note)
@@ -176,18 +184,18 @@ func TestEveryCommandTakesAUserInTheSameForms(t *testing.T) {
 		{"disconnect", "disconnect --json", connect},
 		{"revoke", "revoke --json --replace", nil},
 		{"directory remove", "directory remove --json", list},
-		{"erase", "erase --json", list},
+		{"erase", "erase --json", listAfresh},
 	}
 	// The first two name the demo user to act as. diagnose passes its user to explain unchanged.
 	covered := []string{"token --user", "watch --user", "diagnose --user", "publish --user"}
 	for _, c := range cases {
 		covered = append(covered, c.argument)
-		for _, form := range forms {
+		for i := range forms {
 			if c.before != nil {
 				c.before()
 			}
-			if got := n.firstLine(append(strings.Fields(c.line), form)); !strings.Contains(got, guid) {
-				t.Errorf("%s does not understand %s: %s", c.argument, form, got)
+			if got := n.firstLine(append(strings.Fields(c.line), forms[i])); !strings.Contains(got, guid) {
+				t.Errorf("%s does not understand %s: %s", c.argument, forms[i], got)
 			}
 		}
 	}

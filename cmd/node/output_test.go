@@ -196,7 +196,8 @@ func sdkTellsOfUnseenUsers(t *testing.T, server, token string) {
 	if got, err := api.Read(t.Context(), "Bob@example.com", "bob@example.com"); err != nil || !got[0].Unknown || got[1].Unknown {
 		t.Errorf("read %+v, %v", got, err)
 	}
-	_, err = api.Publish(t.Context(), client.Calendar{Entries: []client.Entry{{Kind: presence.Meeting, Start: noon, End: noon}}})
+	entries := []client.Entry{{Kind: presence.Meeting, Start: noon, End: noon}, {Kind: presence.Meeting, Start: noon, End: noon.Add(time.Hour)}}
+	_, err = api.Publish(t.Context(), client.Calendar{Entries: entries})
 	if err := errors.Join(err, api.Block(t.Context(), "Bob@example.com"), api.Block(t.Context(), "bob@example.com")); err != nil {
 		t.Error(err)
 	}
