@@ -275,6 +275,8 @@ func operatorRoutes(c *client) {
 		`{"firstDay":"2020-01-01","lastDay":"`+time.Now().AddDate(0, 0, 3).Format(time.DateOnly)+`","start":"2020-01-01T00:00:00Z","end":"P4D","note":"Ask Bob"}`)
 	c.call(200, "operator", "POST /admin/v1/directory/people?dryRun=false", `{"name":"Yan","externalId":"yan","mail":"yan@example.com","addGroups":["Choir"]}`)
 	c.call(200, "operator", "PATCH /admin/v1/directory/people?user=yan@example.com&dryRun=true", `{"externalId":"yann","expires":"2090-01-01"}`)
+	c.call(200, "operator", "PATCH /admin/v1/directory/people?user=yan@example.com&dryRun=true", `{"userName":"yan","title":"Tenor","department":"Music",`+
+		`"office":"Hall","phone":"+49 30 1","timeZone":"Europe/Berlin","active":true,"removeGroups":["Choir"]}`)
 	c.call(400, "operator", "PATCH /admin/v1/directory/people?user=yan@example.com", `{"name":""}`)
 	c.call(200, "operator", "PATCH /admin/v1/directory/groups?group="+directory.GroupID(devissuer.HomeTenant, directory.CSV, "name:choir"), `{"name":"Band"}`)
 	c.call(200, "operator", "GET /admin/v1/directory/list?page=2&limit=1", "")

@@ -87,7 +87,8 @@ func (s *site) sync(o Options) Report {
 
 func (s *site) person(uid string) directory.Person {
 	u, _ := presence.NamedUser(tenant, uid)
-	p, _ := s.store.Of(tenant).Person(u)
+	now := s.store.Of(tenant)
+	p, _ := now.Person(now.Holder(u, uid))
 	return p
 }
 
@@ -134,10 +135,11 @@ func TestPeopleGroupsAndPhotosAreCopied(t *testing.T) {
 		t.Errorf("a second sync changes %+v", r)
 	}
 
+	leaver := s.person("bob").User
 	s.remove("bob")
 	testkit.Must(t, s.admin.ModifyDN(ldap.NewModifyDNRequest("uid=ada,"+base, "uid=bob", true, "")))
 	s.sync(Options{})
-	if bob := s.person("bob"); bob.SourceID != ada.SourceID || bob.Photo != ada.Photo || s.person("ada").SourceID != "" {
+	if bob := s.person("bob"); bob.User == leaver || bob.SourceID != ada.SourceID || bob.Photo != ada.Photo || s.person("ada").SourceID != "" {
 		t.Errorf("after a rename to a leaver's uid: %+v", bob)
 	}
 }
