@@ -280,6 +280,7 @@ func TestPeopleWhoSayThatTheyAreFree(t *testing.T) {
 		r.AwaitCalendar("u0", "Focus 4..5")
 		r.AwaitProblem("u0", "partial: events that were skipped")
 		g.change(func() { g.events["u0@example.com"] = []object{unreadable} })
+		time.Sleep(2 * calendars.DefaultInterval)
 		r.AwaitProblem("u0", calendars.ErrUnreadable.Error())
 		r.AwaitCalendar("u0", "Focus 4..5")
 	})
