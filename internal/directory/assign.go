@@ -153,7 +153,8 @@ func (a *assigner) findHolders(renames map[presence.UserID]presence.UserID) {
 	}
 	for i := range a.arrivals {
 		one := &a.arrivals[i]
-		if one.holder = cmp.Or(one.holder, a.holderOf(one)); one.holder != "" {
+		one.holder = cmp.Or(one.holder, a.holderOf(one))
+		if one.holder != "" {
 			one.was = a.traitsOfUser(one.holder)
 		}
 	}

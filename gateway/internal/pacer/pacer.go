@@ -181,7 +181,8 @@ func (p *Pacer[E]) dueInRounds(busy []*tenant[E]) (due []Conn, stillBusy []*tena
 		t := busy[0]
 		busy = busy[1:]
 		due = append(due, t.conns[t.round[0]]...)
-		if t.round = t.round[1:]; len(t.round) > 0 {
+		t.round = t.round[1:]
+		if len(t.round) > 0 {
 			busy = append(busy, t)
 		}
 	}
