@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 	"rollcall/node/admin"
 	"rollcall/node/adminclient"
 	"rollcall/node/roles"
@@ -57,7 +57,7 @@ func (n *Node) recordAdminTokens(ctx context.Context, c *Config) {
 				n.log.Info("audit: admin tokens removed or lowered at all nodes", "tokens", lowered)
 			}
 		}
-		if pause.For(ctx, adminTokensEvery) != nil {
+		if !wheel.Await(ctx, adminTokensEvery) {
 			return
 		}
 	}

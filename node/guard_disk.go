@@ -9,6 +9,7 @@ import (
 
 	"rollcall/cluster/gossip"
 	"rollcall/cluster/topology"
+	"rollcall/internal/wheel"
 )
 
 const (
@@ -74,11 +75,9 @@ func newDiskGuard(syncTime func() time.Duration, r prometheus.Registerer) *diskG
 
 // Run checks the disk periodically and publishes the verdict through gossip, until ctx is done.
 func (g *diskGuard) Run(ctx context.Context, members *gossip.Gossip, log *slog.Logger) {
-	tick := time.NewTicker(diskCheckEvery)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-wheel.Tick(diskCheckEvery):
 		case <-ctx.Done():
 			return
 		}

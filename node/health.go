@@ -2,9 +2,9 @@ package node
 
 import (
 	"context"
-	"time"
 
 	"rollcall/gateway/auth"
+	"rollcall/internal/wheel"
 	"rollcall/node/admin"
 	"rollcall/node/autotls"
 	"rollcall/node/health"
@@ -47,13 +47,11 @@ func issuers(v *auth.Verifier) (list []health.Issuer) {
 // sampleHealth feeds the monitor periodically until ctx is done.
 func (n *Node) sampleHealth(ctx context.Context) {
 	defer n.panics.One("the samples for the health report")
-	tick := time.NewTicker(admin.SampleEvery)
-	defer tick.Stop()
 	for ctx.Err() == nil {
 		n.monitor.Sample()
 		select {
 		case <-ctx.Done():
-		case <-tick.C:
+		case <-wheel.Tick(admin.SampleEvery):
 		}
 	}
 }

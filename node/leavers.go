@@ -11,6 +11,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/directory"
 	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -62,7 +63,7 @@ func (n *Node) noteLeavers(e directory.Event) {
 func (n *Node) followLeavers(ctx context.Context) {
 	defer n.panics.All("the people who have left")
 	for n.answers() != nil {
-		if pause.For(ctx, recheckEvery) != nil {
+		if !wheel.Await(ctx, recheckEvery) {
 			return
 		}
 	}

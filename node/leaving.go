@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 )
 
 // expireEvery is the time between two looks at the leaving dates.
@@ -14,7 +14,7 @@ const expireEvery = 2 * time.Second
 // connections. Only the majority stores the deactivation, because a node that is cut off may not know that a date was withdrawn.
 func (n *Node) expirePeople(ctx context.Context) {
 	defer n.panics.All("the leaving dates")
-	for wait := expireEvery; pause.For(ctx, wait) == nil; {
+	for wait := expireEvery; wheel.Await(ctx, wait); {
 		tenants := n.directory.Expired(n.now())
 		if len(tenants) == 0 {
 			continue

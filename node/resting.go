@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 )
 
 const (
@@ -28,6 +28,6 @@ func (n *Node) followOwners(ctx context.Context) {
 			_ = data.SignIns.Follow(ctx, data.Connectors.Owners())
 			n.native.EndRevoked(n.native.Connections())
 		}
-		_ = pause.For(ctx, wait) // it fails only when ctx ends
+		wheel.Await(ctx, wait)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 	"rollcall/messages"
 	"rollcall/node/roster"
 	"rollcall/node/serving"
@@ -199,7 +200,7 @@ func (n *Node) followStatus(ctx context.Context) {
 			logged = s.State
 			n.native.Dismiss()
 		}
-		if pause.For(ctx, wait) != nil {
+		if !wheel.Await(ctx, wait) {
 			return
 		}
 	}

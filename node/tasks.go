@@ -99,13 +99,11 @@ const collectEvery = 10 * time.Second
 
 func (n *Node) collectUsage(ctx context.Context) {
 	defer n.panics.One("the top lists")
-	tick := time.NewTicker(collectEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-wheel.Tick(collectEvery):
 			n.Front.Usage.Collect()
 		}
 	}
@@ -231,7 +229,7 @@ const (
 // so it would take minutes to notice that memory has become free. Slow collections are made less often.
 func (n *Node) remeasureMemory(ctx context.Context) {
 	defer n.panics.One("the measurement of memory")
-	for wait := memoryEvery; pause.For(ctx, wait) == nil; {
+	for wait := memoryEvery; wheel.Await(ctx, wait); {
 		began := time.Now()
 		if system.HeldMemory() >= n.Front.Conns.Limits().Memory {
 			runtime.GC()
@@ -255,7 +253,7 @@ func (g *memoryGuard) start(n *Node) {
 // Fire implements the timer's callback. It runs the checks and schedules the next call.
 func (g *memoryGuard) Fire(_ *wheel.Timer, now time.Time) {
 	if !g.node.closing.Load() {
-		g.node.wheel.Schedule(&g.timer, now.Add(memoryEvery))
+		g.node.wheel.Schedule(&g.timer, wheel.Next(now, memoryEvery))
 	}
 	g.node.keepFiles()
 	if g.node.Front.Conns.Scarce() {

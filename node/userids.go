@@ -8,7 +8,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/condition"
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 	"rollcall/persistence/table"
 	"rollcall/persistence/table/userids"
 )
@@ -62,7 +62,7 @@ func (n *Node) userIDsBind() bool {
 // recordUserIDs stores the node's settings as the cluster's, once after the start and after each reload.
 func (n *Node) recordUserIDs(ctx context.Context) {
 	defer n.panics.One("the settings that decide users' ids")
-	for recorded := (*userids.Settings)(nil); pause.For(ctx, recordEvery) == nil; {
+	for recorded := (*userids.Settings)(nil); wheel.Await(ctx, recordEvery); {
 		own := n.userIDs.Load()
 		if own != recorded && len(own.Schemes) > 0 && n.userIDsBind() && table.InForce(n.actors.Data.IDRules.Record(ctx, *own)) {
 			recorded = own

@@ -10,6 +10,7 @@ import (
 	"rollcall/actors"
 	"rollcall/actors/env"
 	"rollcall/internal/logging"
+	"rollcall/internal/wheel"
 	"rollcall/persistence/kv"
 	"rollcall/presence"
 	"rollcall/presence/shard"
@@ -59,12 +60,11 @@ type wakeupSweep struct {
 func (s *wakeupSweep) Run(ctx context.Context) {
 	var had, wasInSync, handled shard.Set
 	var policies map[presence.TenantID]presence.Version
-	tick := time.NewTicker(inSyncEvery)
-	defer tick.Stop()
+	period := inSyncEvery
 	for {
 		select {
 		case <-s.Actors.Gained():
-		case <-tick.C:
+		case <-wheel.Tick(period):
 		case <-ctx.Done():
 			return
 		}
@@ -86,8 +86,9 @@ func (s *wakeupSweep) Run(ctx context.Context) {
 		}
 		policies = s.wakeWithoutDevice(ctx, &owned, &due, policies)
 		had, wasInSync, handled = owned, inSync, handles
-		if tick.Reset(inSyncEvery); inSync != owned {
-			tick.Reset(syncingEvery)
+		period = inSyncEvery
+		if inSync != owned {
+			period = syncingEvery
 		}
 	}
 }

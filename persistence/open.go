@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"rollcall/internal/logging"
+	"rollcall/internal/wheel"
 	"rollcall/persistence/database"
 	"rollcall/persistence/datadir"
 	"rollcall/persistence/feed"
@@ -230,6 +231,7 @@ func (s *Store) startJobs() {
 	})
 	s.run(&s.jobs, func() { s.db.Reclaim(s.writer.Pad) })
 	s.run(&s.jobs, s.db.KeepScrubbing)
+	s.run(&s.jobs, s.db.RestCompactors)
 	if cfg.ProbeSyncs && !cfg.NoSync {
 		s.run(&s.jobs, func() { s.probe.Run(ctx, cfg.Dir, cfg.faults.SyncFile, cfg.Log) })
 	}
@@ -237,11 +239,9 @@ func (s *Store) startJobs() {
 
 // repeat calls work once in every period, until work returns false or ctx ends.
 func repeat(ctx context.Context, period time.Duration, work func() (again bool)) {
-	tick := time.NewTicker(period)
-	defer tick.Stop()
 	for again := true; again; again = work() {
 		select {
-		case <-tick.C:
+		case <-wheel.Tick(period):
 		case <-ctx.Done():
 			return
 		}

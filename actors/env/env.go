@@ -126,7 +126,6 @@ func WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 }
 
 const (
-	stallBeat = 100 * time.Millisecond
 	// StallTime is the gap between two firings of the Stalls timer that counts as a stall: the process was stopped or
 	// starved of CPU, and other nodes may have taken over its users.
 	StallTime = time.Second
@@ -150,12 +149,12 @@ func (s *Stalls) Start(w *wheel.Wheel, now time.Time, onStall func()) {
 		s.Total.Add(1)
 	}
 	s.timer.Target = s
-	w.Schedule(&s.timer, now.Add(stallBeat))
+	w.Schedule(&s.timer, wheel.Next(now, wheel.Beat))
 }
 
 // Fire implements wheel.Target.
 func (s *Stalls) Fire(_ *wheel.Timer, now time.Time) {
-	s.timers.Schedule(&s.timer, now.Add(stallBeat))
+	s.timers.Schedule(&s.timer, wheel.Next(now, wheel.Beat))
 	s.Count()
 	s.Detector.Beat(time.Since(s.begun))
 }

@@ -208,7 +208,7 @@ type Idle struct{}
 type Spawn func(a Address, m *Mailbox) actor.Actor
 
 const (
-	slots      = 256
+	slots      = 240              // one for each wheel.Beat
 	sweepEvery = 60 * time.Second // time in which every activation is checked once for idleness
 )
 
@@ -240,7 +240,7 @@ func newDirectory(r *Runtime) *directory {
 			actor.WithGuardian(supervisor{&r.config}))
 	}
 	d.sweep.Target = d
-	r.config.Wheel.Schedule(&d.sweep, r.config.Now().Add(sweepEvery/slots))
+	r.config.Wheel.Schedule(&d.sweep, wheel.Next(r.config.Now(), sweepEvery/slots))
 	return d
 }
 
@@ -367,7 +367,7 @@ func (s *slot) list() []*Mailbox {
 
 // Fire checks the next slot for idle actors.
 func (d *directory) Fire(_ *wheel.Timer, now time.Time) {
-	d.runtime.config.Wheel.Schedule(&d.sweep, now.Add(sweepEvery/slots))
+	d.runtime.config.Wheel.Schedule(&d.sweep, wheel.Next(now, sweepEvery/slots))
 	hand := d.hand
 	d.hand = (hand + 1) % slots
 	for _, m := range d.slots[hand].list() {

@@ -9,7 +9,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/logging"
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 )
 
 // VirtualSpace is the address part of a virtual actor's PID. Such a PID names the same actor on every node.
@@ -94,7 +94,7 @@ func (t *transport) Oversized()              { t.peers.refused("unknown", "size"
 // reload periodically reads the certificates again.
 func (t *transport) reload(ctx context.Context) {
 	defer t.peers.panics.All("reading the certificates")
-	for pause.For(ctx, reloadEvery) == nil {
+	for wheel.Await(ctx, reloadEvery) {
 		t.peers.config.Credentials.Reload()
 	}
 }

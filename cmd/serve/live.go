@@ -18,6 +18,7 @@ import (
 	"rollcall/internal/condition"
 	"rollcall/internal/logging"
 	"rollcall/internal/system"
+	"rollcall/internal/wheel"
 	"rollcall/node"
 	"rollcall/node/admin"
 	"rollcall/node/autotls"
@@ -159,15 +160,13 @@ func (l *live) close() {
 }
 
 func (m *Main) watch(ctx context.Context, s *Flags) {
-	tick := time.NewTicker(rereadEvery)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.hangups:
 			_, _ = m.Reload(ctx) // Reload logs the outcome
-		case <-tick.C:
+		case <-wheel.Tick(rereadEvery):
 			m.reread(ctx, s.ExpectFile)
 			limitMemory(m.log.Logger, system.CgroupLimit)
 		}

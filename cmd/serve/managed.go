@@ -11,7 +11,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/condition"
 	"rollcall/internal/logging"
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 )
 
 // managedSecrets looks after a directory of secrets that rollcall invite or rollcall join has made. It renews the
@@ -65,7 +65,7 @@ func (k *managedSecrets) start(ctx context.Context, guard *logging.Panics) {
 	})
 	k.main.live.watching.Go(func() {
 		defer guard.All("the renewal of the node's certificate")
-		for pause.For(ctx, rereadEvery) == nil {
+		for wheel.Await(ctx, rereadEvery) {
 			if k.flags.PureGateway() {
 				k.renewAtMembers(ctx)
 			} else {
@@ -75,7 +75,7 @@ func (k *managedSecrets) start(ctx context.Context, guard *logging.Panics) {
 	})
 	k.main.live.watching.Go(func() {
 		defer guard.All("the update of the seeds")
-		for pause.For(ctx, rereadEvery) == nil {
+		for wheel.Await(ctx, rereadEvery) {
 			k.updateSeeds()
 		}
 		k.updateSeeds()

@@ -22,6 +22,7 @@ import (
 
 	"rollcall/internal/files"
 	"rollcall/internal/logging"
+	"rollcall/internal/wheel"
 )
 
 const (
@@ -208,12 +209,10 @@ func (v *Verifier) EachRemoteIssuer(f func(url string, keys int, err error)) {
 // when ctx is done.
 func (v *Verifier) Refresh(ctx context.Context, log *slog.Logger) {
 	r := refresher{log: log, warnings: logging.NewLimited(log, v.now)}
-	tick := time.NewTicker(keyInterval)
-	defer tick.Stop()
 	for {
 		r.round(ctx, v.trusted.Load())
 		select {
-		case <-tick.C:
+		case <-wheel.Tick(keyInterval):
 		case <-ctx.Done():
 			r.save(v.trusted.Load()) // a token may have triggered a fetch since the last round
 			return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rollcall/internal/logging"
+	"rollcall/internal/wheel"
 	"rollcall/presence"
 )
 
@@ -116,11 +117,9 @@ func (p *pacer[E]) connsOf(u presence.UserID) []pacedConn {
 }
 
 func (p *pacer[E]) run() {
-	ticker := time.NewTicker(paceTick)
-	defer ticker.Stop()
 	var busy []*tenant[E] // the tenants whose round is under way, in the order of their turns
 	for tick := 1; ; tick++ {
-		<-ticker.C
+		<-wheel.Tick(paceTick)
 		if p.endIfIdle() {
 			return
 		}

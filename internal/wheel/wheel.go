@@ -53,6 +53,7 @@ type Wheel struct {
 	now     time.Time // time of the latest Advance
 	elapsed int64     // nanoseconds from the wheel's start to now
 	armed   int
+	alarm   *alarm // nil unless the wheel's goroutine runs
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -87,6 +88,9 @@ func (w *Wheel) Schedule(t *Timer, at time.Time) {
 	wait := max(int64(at.Sub(w.now)), 1) // at least 1 ns, so that a timer armed by Fire waits for the next tick
 	t.at = w.elapsed + min(wait, math.MaxInt64-w.elapsed)
 	t.push(w.slot(t.at / w.tick))
+	if w.alarm != nil {
+		w.alarm.bringForward(at)
+	}
 }
 
 // Stop disarms t and reports whether that prevented it from firing. It returns false if t was not armed, has fired or
@@ -204,39 +208,6 @@ func (t *Timer) unlink() {
 		t.next.link = t.link
 	}
 	t.next, t.link = nil, nil
-}
-
-// Start starts the goroutine that fires timers. It runs until ctx is done or Close is called. Call Start only once.
-func (w *Wheel) Start(ctx context.Context) { w.StartBy(ctx, time.Now) }
-
-// StartBy is like [Wheel.Start], but gets the time by calling now(). Its results must have a monotonic reading.
-func (w *Wheel) StartBy(ctx context.Context, now func() time.Time) {
-	ctx, w.stop = context.WithCancel(ctx)
-	w.done.Go(func() { w.run(ctx, now) })
-}
-
-// Close stops the goroutine and waits for it. Armed timers stay armed, but do not fire. Close must not be called from
-// Fire.
-func (w *Wheel) Close() {
-	if w.stop != nil {
-		w.stop()
-	}
-	w.done.Wait()
-}
-
-func (w *Wheel) run(ctx context.Context, now func() time.Time) {
-	ticker := time.NewTicker(time.Duration(w.tick))
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			if ctx.Err() == nil {
-				w.Advance(now())
-			}
-		}
-	}
 }
 
 // Jitter returns d changed by up to 20 % in either direction, so that timers started together drift apart. The result

@@ -8,6 +8,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 	"rollcall/node/health"
 	"rollcall/node/roster"
 )
@@ -121,7 +122,7 @@ func (v *clusterView) awaitFilled(ctx context.Context) bool {
 // awaitPause returns after this process has been paused, or false when ctx is done.
 func awaitPause(ctx context.Context) bool {
 	const beat = 500 * time.Millisecond
-	for began := time.Now(); pause.For(ctx, beat) == nil; began = time.Now() {
+	for began := time.Now(); wheel.Await(ctx, beat); began = time.Now() {
 		if time.Since(began) > beat+missedAfter {
 			return true
 		}

@@ -8,7 +8,7 @@ import (
 	"rollcall/actors"
 	"rollcall/cluster/order"
 	"rollcall/gateway/usage"
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 	"rollcall/messages"
 	"rollcall/persistence/table"
 	"rollcall/presence"
@@ -42,7 +42,7 @@ type tenantEraser struct {
 // FinishErasures works on the erasures of tenants until ctx is done.
 func (a *API) FinishErasures(ctx context.Context) {
 	w := erasureWork{tenantEraser: a.eraser, swept: map[presence.TenantID]presence.Version{}}
-	for pause.For(ctx, eraserEvery) == nil {
+	for wheel.Await(ctx, eraserEvery) {
 		w.look()
 		for _, tenant := range w.unfinished {
 			_ = w.finish(ctx, tenant) // after an error it is still unfinished

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rollcall/internal/system"
+	"rollcall/internal/wheel"
 )
 
 // This file adapts the garbage collector's headroom to the rate of allocation. By default Go lets the heap grow to
@@ -69,16 +70,14 @@ func AdaptHeadroom(ctx context.Context) {
 	} else if os.Getenv("GOGC") != "" {
 		fixed = before
 	}
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	adapt(ctx, tick.C, fixed)
+	adapt(ctx, func() <-chan time.Time { return wheel.Tick(interval) }, fixed)
 }
 
 // adapt samples the rate at each tick. It also looks after each collection, because a burst of logins would otherwise
 // cause about ten of them before the next tick. Unless fixed is 0, it replaces the headroom that the rate gives.
-func adapt(ctx context.Context, ticks <-chan time.Time, fixed int) {
+func adapt(ctx context.Context, nextTick func() <-chan time.Time, fixed int) {
 	var r rule
-	percent := most
+	percent, tick := most, nextTick()
 	inForce, before, at, collected := most, allocated(), time.Now(), nextCollection()
 	for {
 		release, cpus := false, float64(runtime.GOMAXPROCS(0))
@@ -89,7 +88,8 @@ func adapt(ctx context.Context, ticks <-chan time.Time, fixed int) {
 			if collected = nextCollection(); float64(allocated()-before) >= busyRate*interval.Seconds()*cpus {
 				percent = most
 			}
-		case now := <-ticks:
+		case now := <-tick:
+			tick = nextTick()
 			total := allocated()
 			percent, release = r.next(float64(total-before) / now.Sub(at).Seconds() / cpus)
 			before, at = total, now

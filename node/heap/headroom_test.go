@@ -43,7 +43,7 @@ func TestBurstGetsTheHeadroomBeforeTheNextSample(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	ticks := make(chan time.Time)
-	running.Go(func() { adapt(ctx, ticks, 0) })
+	running.Go(func() { adapt(ctx, func() <-chan time.Time { return ticks }, 0) })
 	ticks <- time.Now().Add(time.Hour)
 	testkit.Eventually(t, "a calm process has the least headroom", func() bool { return gcPercent() == least })
 	testkit.Eventually(t, "a burst has the most", func() bool {

@@ -5,7 +5,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 )
 
 // This file moves a large heap of a Go program to huge pages, on Linux systems that use them only on request. A node
@@ -24,7 +24,7 @@ const (
 func UseHugePages(ctx context.Context) {
 	size := pageSize()
 	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/goal:bytes"}}
-	for looked := uint64(0); size > 0 && pause.For(ctx, collapseInterval) == nil; {
+	for looked := uint64(0); size > 0 && wheel.Await(ctx, collapseInterval); {
 		metrics.Read(samples)
 		// A look takes time in proportion to the heap, so a large heap gets fewer.
 		if allocated, heap := samples[0].Value.Uint64(), samples[1].Value.Uint64(); heap >= minHeap && allocated-looked >= heap/16 {

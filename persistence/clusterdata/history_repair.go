@@ -9,6 +9,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 	"rollcall/messages"
 	"rollcall/persistence/history"
 	"rollcall/presence/shard"
@@ -31,7 +32,7 @@ func (s *History) repair(ctx context.Context) {
 		due   time.Time
 		since int64
 	)
-	for pause.For(ctx, time.Second) == nil {
+	for wheel.Await(ctx, time.Second) {
 		now := s.cfg.Now()
 		switch current := s.cfg.Node.Table(); {
 		case current != table:

@@ -13,6 +13,7 @@ import (
 	"rollcall/cluster"
 	"rollcall/internal/condition"
 	"rollcall/internal/logging"
+	"rollcall/internal/wheel"
 	"rollcall/messages"
 	"rollcall/persistence/history"
 	"rollcall/persistence/table/policy"
@@ -126,15 +127,14 @@ func stateIn(r history.Record) presence.State {
 
 func (s *History) writeFiles(ctx context.Context) {
 	defer s.cfg.Panics.All("writing the history files")
-	flush, sweep := time.NewTicker(flushInterval), time.NewTicker(sweepPeriod/history.Buckets)
-	defer flush.Stop()
+	sweep := time.NewTicker(sweepPeriod / history.Buckets)
 	defer sweep.Stop()
 	// Start compacting at a bucket that depends on the time, so that a node that restarts often still reaches all
 	// buckets.
 	bucket := int(s.cfg.Now().Unix() % history.Buckets)
 	for {
 		select {
-		case <-flush.C:
+		case <-wheel.Tick(flushInterval):
 			s.warn(s.cfg.Files.Flush(s.retention()))
 		case <-sweep.C:
 			bucket = (bucket + 1) % history.Buckets

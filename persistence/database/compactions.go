@@ -58,8 +58,11 @@ func (l *logger) Warningf(format string, args ...any) {
 }
 
 func (l *logger) Infof(format string, _ ...any) {
-	if format == LogFlatten {
+	switch {
+	case format == LogFlatten:
 		l.db.mayFlatten()
+	case format == logLevel && l.db.flattenPurpose == flattenToRest:
+		l.db.rest()
 	}
 }
 

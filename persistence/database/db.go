@@ -99,8 +99,10 @@ type DB struct {
 	tables      atomic.Int64
 	damage      atomic.Value // the string that Damage returns
 
-	flattening    sync.Mutex // held during Badger's Flatten, which must not run twice at once; guards flattenWanted
-	flattenWanted func() bool
+	flattening      sync.Mutex // held during Badger's Flatten, which must not run twice at once; guards the next two
+	flattenPurpose  flattenPurpose
+	flattenWanted   func() bool
+	flattensWaiting atomic.Int32 // the calls that wait for flattening
 }
 
 // Open opens the database in a directory that has passed Examine, and marks the directory as in use. Call Publish

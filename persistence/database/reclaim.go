@@ -76,15 +76,28 @@ func (d *DB) Flatten(pad func(bytes int64) error) {
 }
 
 // flattenWhile compacts the tables into one level, as long as wanted returns true before each compaction.
-func (d *DB) flattenWhile(wanted func() bool) {
+func (d *DB) flattenWhile(wanted func() bool) { d.flatten(flattenToCompact, wanted) }
+
+// flattenPurpose says why Badger's Flatten is called.
+type flattenPurpose uint8
+
+const (
+	flattenToCompact flattenPurpose = iota
+	flattenToRest
+)
+
+func (d *DB) flatten(purpose flattenPurpose, wanted func() bool) {
+	d.flattensWaiting.Add(1)
 	d.flattening.Lock()
 	defer d.flattening.Unlock()
+	d.flattensWaiting.Add(-1)
 	defer func() {
 		v := recover()
 		if err, ok := v.(error); v != nil && !(ok && errors.Is(err, errEnough)) {
 			panic(v)
 		}
 	}()
+	d.flattenPurpose = purpose
 	d.flattenWanted = wanted
 	_ = d.Badger.Flatten(1) // if a compaction fails, logger has already failed the store
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rollcall/internal/wheel"
 	"rollcall/persistence/kv"
 )
 
@@ -228,11 +229,9 @@ func (p *SyncProbe) Run(ctx context.Context, dir string, syncFile func(*os.File)
 		defer func() { _ = os.Remove(name) }() // a leftover file is reused at the next start
 	}
 	defer func() { _ = f.Close() }() // the content does not matter
-	tick := time.NewTicker(syncProbePeriod)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-wheel.Tick(syncProbePeriod):
 			p.measure(f, syncFile)
 		case <-ctx.Done():
 			return

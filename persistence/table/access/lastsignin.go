@@ -11,7 +11,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/directory"
-	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 	"rollcall/messages"
 	"rollcall/persistence/table"
 	"rollcall/presence"
@@ -161,7 +161,7 @@ func (s *SignIns) Record(ctx context.Context) {
 			return
 		}
 		s.writePending(ctx)
-		if pause.For(ctx, recordSignInEvery) != nil {
+		if !wheel.Await(ctx, recordSignInEvery) {
 			return
 		}
 	}
