@@ -137,12 +137,15 @@ func FromStatement(s presence.Statement) *Statement {
 	if s == (presence.Statement{}) {
 		return nil
 	}
-	return &Statement{Gateway: s.Gateway, Opened: s.Opened, At: s.At, Until: s.Until, Heard: s.Heard, Cause: uint32(s.Cause)}
+	return &Statement{Gateway: s.Gateway, Opened: s.Opened, At: s.At, Until: s.Until, Heard: s.Heard, Cause: uint32(s.Cause), Quiet: s.Quiet}
 }
 
 // ToStatement is the inverse of FromStatement.
 func ToStatement(m *Statement) presence.Statement {
-	return presence.Statement{Gateway: m.GetGateway(), Opened: m.GetOpened(), At: m.GetAt(), Until: m.GetUntil(), Heard: m.GetHeard(), Cause: uint8(m.GetCause())}
+	return presence.Statement{
+		Gateway: m.GetGateway(), Opened: m.GetOpened(), At: m.GetAt(), Until: m.GetUntil(), Heard: m.GetHeard(),
+		Cause: uint8(m.GetCause()), Quiet: m.GetQuiet(),
+	}
 }
 
 // FromNote converts n to a message. It returns nil for the zero note.

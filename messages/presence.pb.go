@@ -513,6 +513,7 @@ type Statement struct {
 	Until         int64                  `protobuf:"varint,4,opt,name=until,proto3" json:"until,omitempty"`    // the end of the grace of a device that has left, in Unix ms; 0 while it is here
 	Cause         uint32                 `protobuf:"varint,5,opt,name=cause,proto3" json:"cause,omitempty"`    // an online.Cause
 	Heard         int64                  `protobuf:"varint,6,opt,name=heard,proto3" json:"heard,omitempty"`    // the last sign of life of a device that has left, in Unix ms; 0 if unknown
+	Quiet         bool                   `protobuf:"varint,7,opt,name=quiet,proto3" json:"quiet,omitempty"`    // the device may need longer to notice the loss of this gateway
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -587,6 +588,13 @@ func (x *Statement) GetHeard() int64 {
 		return x.Heard
 	}
 	return 0
+}
+
+func (x *Statement) GetQuiet() bool {
+	if x != nil {
+		return x.Quiet
+	}
+	return false
 }
 
 type Preferred struct {
@@ -2060,14 +2068,15 @@ const file_presence_proto_rawDesc = "" +
 	"\vlast_active\x18\x06 \x01(\x03R\n" +
 	"lastActive\x12 \n" +
 	"\vapplication\x18\a \x01(\aR\vapplication\x124\n" +
-	"\tstatement\x18\b \x01(\v2\x16.rollcall.v1.StatementR\tstatement\"\x8f\x01\n" +
+	"\tstatement\x18\b \x01(\v2\x16.rollcall.v1.StatementR\tstatement\"\xa5\x01\n" +
 	"\tStatement\x12\x18\n" +
 	"\agateway\x18\x01 \x01(\tR\agateway\x12\x16\n" +
 	"\x06opened\x18\x02 \x01(\x03R\x06opened\x12\x0e\n" +
 	"\x02at\x18\x03 \x01(\x03R\x02at\x12\x14\n" +
 	"\x05until\x18\x04 \x01(\x03R\x05until\x12\x14\n" +
 	"\x05cause\x18\x05 \x01(\rR\x05cause\x12\x14\n" +
-	"\x05heard\x18\x06 \x01(\x03R\x05heard\"\x8f\x01\n" +
+	"\x05heard\x18\x06 \x01(\x03R\x05heard\x12\x14\n" +
+	"\x05quiet\x18\a \x01(\bR\x05quiet\"\x8f\x01\n" +
 	"\tPreferred\x12\"\n" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x1a\n" +

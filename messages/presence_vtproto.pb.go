@@ -542,6 +542,16 @@ func (m *Statement) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Quiet {
+		i--
+		if m.Quiet {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.Heard != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Heard))
 		i--
@@ -2171,6 +2181,9 @@ func (m *Statement) SizeVT() (n int) {
 	}
 	if m.Heard != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Heard))
+	}
+	if m.Quiet {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -3853,6 +3866,26 @@ func (m *Statement) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Quiet", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Quiet = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -692,7 +692,8 @@ func (x *Ack) GetSeq() uint64 {
 
 type Ping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"` // acknowledges as an Ack does, if the welcome has ping_after_ms; 0 acknowledges nothing
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`     // acknowledges as an Ack does, if the welcome has ping_after_ms; 0 acknowledges nothing
+	Quiet         bool                   `protobuf:"varint,2,opt,name=quiet,proto3" json:"quiet,omitempty"` // nobody looks at the client, so its updates may wait for the next pong; a ping without it ends that
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -732,6 +733,13 @@ func (x *Ping) GetSeq() uint64 {
 		return x.Seq
 	}
 	return 0
+}
+
+func (x *Ping) GetQuiet() bool {
+	if x != nil {
+		return x.Quiet
+	}
+	return false
 }
 
 type Activity struct {
@@ -2007,6 +2015,7 @@ func (x *RoomView) GetPartial() bool {
 
 type Pong struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	PingAfterMs   int64                  `protobuf:"varint,1,opt,name=ping_after_ms,json=pingAfterMs,proto3" json:"ping_after_ms,omitempty"` // for a quiet client: the node sends another pong within this time, so no ping is needed; or 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2039,6 +2048,13 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Pong) GetPingAfterMs() int64 {
+	if x != nil {
+		return x.PingAfterMs
+	}
+	return 0
 }
 
 // Changed says what the client should read again.
@@ -2220,9 +2236,10 @@ const file_wire_proto_rawDesc = "" +
 	"\x06remove\x18\x02 \x03(\tR\x06remove\x12\x18\n" +
 	"\areplace\x18\x03 \x01(\bR\areplace\"\x17\n" +
 	"\x03Ack\x12\x10\n" +
-	"\x03seq\x18\x01 \x01(\x04R\x03seq\"\x18\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\".\n" +
 	"\x04Ping\x12\x10\n" +
-	"\x03seq\x18\x01 \x01(\x04R\x03seq\":\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x14\n" +
+	"\x05quiet\x18\x02 \x01(\bR\x05quiet\":\n" +
 	"\bActivity\x12\x16\n" +
 	"\x06active\x18\x01 \x01(\bR\x06active\x12\x16\n" +
 	"\x06asleep\x18\x02 \x01(\bR\x06asleep\"$\n" +
@@ -2351,8 +2368,9 @@ const file_wire_proto_rawDesc = "" +
 	"\amembers\x18\x06 \x03(\v2\x17.rollcall.v1.RoomMemberR\amembers\x12\x12\n" +
 	"\x04left\x18\a \x03(\tR\x04left\x12/\n" +
 	"\x06typing\x18\b \x03(\v2\x17.rollcall.v1.RoomMemberR\x06typing\x12\x18\n" +
-	"\apartial\x18\t \x01(\bR\apartial\"\x06\n" +
-	"\x04Pong\"\x1f\n" +
+	"\apartial\x18\t \x01(\bR\apartial\"*\n" +
+	"\x04Pong\x12\"\n" +
+	"\rping_after_ms\x18\x01 \x01(\x03R\vpingAfterMs\"\x1f\n" +
 	"\aChanged\x12\x14\n" +
 	"\x05kinds\x18\x01 \x03(\tR\x05kinds\"d\n" +
 	"\x06Notice\x12\x12\n" +

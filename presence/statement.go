@@ -10,6 +10,7 @@ type Statement struct {
 	Until   int64  // when the grace of a device that has left ends, in Unix milliseconds; 0 while it is here
 	Heard   int64  // the last sign of life of a device that has left, in Unix milliseconds; 0 if unknown
 	Cause   uint8  // why the connection has ended; it only explains a presence
+	Quiet   bool   // the client has been quiet on this connection, so it may need longer to notice the gateway's loss
 }
 
 // Here reports whether a gateway holds the device.

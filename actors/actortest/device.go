@@ -52,6 +52,7 @@ type Device struct {
 	pings       int
 	Heard       time.Time
 	signs       online.Signs // since the Unix epoch
+	quietState
 }
 
 func (w *World) Device(u presence.UserID, id string) *Device {

@@ -153,7 +153,7 @@ func UserAt(t presence.TenantID, name string) presence.UserID {
 }
 
 func self(id string) topology.Member {
-	return topology.Member{ID: id, Incarnation: 1, Roles: topology.Gateway | topology.Presence}
+	return topology.Member{ID: id, Incarnation: 1, Roles: topology.Gateway | topology.Presence, Protocol: topology.CurrentProtocol}
 }
 
 // World is one node under test with its clock and its store.

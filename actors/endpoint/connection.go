@@ -20,7 +20,9 @@ type connection struct {
 	conn        Conn // nil while the client is disconnected
 	epoch       uint32
 	device      presence.Device
-	unwritten   bool          // conn has queued output that needs a Flush
+	unwritten   bool // conn has queued output that needs a Flush
+	pongOwed    bool // the next write ends with a pong
+	attention   attention
 	sentAway    bool          // the node's shutdown has ended the connection
 	lostBy      online.Cause  // why the last connection ended
 	lastSilence time.Duration // for how long the last connection had been silent when it ended
@@ -71,7 +73,10 @@ func (e *endpoint) onAttach(m *attach) {
 	e.client.openedAt, e.client.device, e.session.returning = m.Opened.UnixMilli(), m.Device, m.Session != ""
 	e.openedAt.Store(e.client.openedAt)
 	e.connected.Store(true)
-	e.client.checkAt = now.Add(e.client.firstBeat())
+	e.client.attention = alwaysLooking
+	e.client.pongOwed = false
+	e.session.quietStored = false
+	e.client.checkAt = e.gw.onBeat(now.Add(e.client.firstBeat()))
 	if e.session.sleepEnd, e.session.provingAt = 0, 0; !e.client.sleptAt.IsZero() {
 		e.session.continueSleep(e.session.word().Until)
 	}

@@ -149,6 +149,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case ack:
 		e.onAck(m)
+	case attentionPing:
+		e.client.onPing(m)
 	case *watch:
 		e.watches.onWatch(m)
 	case listAnswer:
@@ -210,7 +212,12 @@ func (e *endpoint) onUpdate(u *Update) {
 		e.watches.onUnwanted(u.Publisher)
 		return
 	}
-	if w := &e.watches.list[i]; e.mask != nil {
+	w := &e.watches.list[i]
+	if e.client.attention == quiet && w.version() == 0 {
+		// The client waits for this first state.
+		e.client.unwritten = true
+	}
+	if e.mask != nil {
 		u = e.admit(u, w)
 	} else {
 		u = e.watches.take(u, w)
@@ -252,7 +259,8 @@ func (e *endpoint) Drained() {
 	}
 	e.watches.askNext()
 	e.count()
-	if e.client.conn != nil && (e.client.unwritten || e.queue.Len() > 0 && e.queue.InFlight() < e.limits.Window) {
+	updatesDue := e.queue.Len() > 0 && e.queue.InFlight() < e.limits.Window && !e.holdsUpdates()
+	if e.client.conn != nil && (e.client.unwritten || updatesDue) {
 		e.mailbox.Flush()
 		return
 	}
@@ -276,6 +284,9 @@ func (e *endpoint) Flushed() {
 				e.gw.Metrics.Delivered.Observe(float64(max(now.UnixNano()-e.due, 0)) / 1e9)
 				e.due = 0
 			}
+		}
+		if e.client.pongOwed {
+			e.client.queuePong()
 		}
 		e.client.conn.Flush()
 		e.client.unwritten = false

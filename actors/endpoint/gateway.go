@@ -50,6 +50,7 @@ type Gateway struct {
 	endpoints  endpoints
 	watched    watchedUsers
 	pings      pings
+	muted      mutedConns
 	grantees   grantees
 	reregister reregistration
 	pacer      registrationPacer
@@ -79,6 +80,7 @@ func NewGateway(c Config) *Gateway {
 	}
 	g.watched.init()
 	g.pings.start(c.Env)
+	g.muted.start(g)
 	g.grantees.start(c.Env)
 	g.pacer.start(c.Env, c.Admission.BackgroundGate(MinRegistrationRate))
 	cluster.Handle(c.Node, g.onSuperseded)

@@ -7,6 +7,7 @@ import (
 
 	"rollcall/actors/env"
 	"rollcall/actors/online"
+	"rollcall/internal/clientrules"
 	"rollcall/internal/wheel"
 	"rollcall/presence/shard"
 )
@@ -16,9 +17,8 @@ import (
 const (
 	// AskAfter is how long a connection may be silent before it is pinged.
 	AskAfter = 20 * time.Second
-	// firstPing replaces AskAfter for a client that has been sending by itself, as the SDKs do. Its silence is then stored
-	// early, so that the loss of this gateway hardly prolongs its session.
-	firstPing = AskAfter - pongTimeout
+	// pingMargin is how late a client's own ping may be before the endpoint pings.
+	pingMargin = 2 * time.Second
 	// pongTimeout is how long a device has to answer a ping before it counts as silent.
 	pongTimeout = 8 * time.Second
 	// silenceLost is how long after its last sign of life a silent device counts as disconnected. The tenant's grace
@@ -49,16 +49,31 @@ func (c *connection) check(now time.Time) {
 		c.reportAbsence(now)
 		e.session.report()
 	}
-	c.checkAt = heard.Add(firstPing)
 	_, oneWay := c.conn.(interface{ OneWay() })
-	if oneWay || silence >= firstPing { // a client that was heard more recently needs no ping
+	switch longest := c.longestSilence(); {
+	case c.attention == quiet:
+		c.beat(now)
+	case oneWay || silence >= longest:
 		e.gw.pings.expect(e, now)
 		c.conn.Ping()
-		c.checkAt = now.Add(c.pingInterval())
+		c.unwritten = true
+		c.checkAt = wheel.Next(now, c.pingInterval())
+	default:
+		// The client pings by itself.
+		c.checkAt = e.gw.onBeat(heard.Add(longest))
 	}
 	if now.Unix() >= e.watches.renewAt {
 		e.watches.renew(now)
 	}
+}
+
+// longestSilence returns the longest time between two frames of a client that keeps the rules, as the SDKs do. It is below
+// AskAfter unless the client is quiet. A silence is then stored early, so that the loss of this gateway hardly prolongs the session.
+func (c *connection) longestSilence() time.Duration {
+	if c.attention == quiet {
+		return online.QuietTime
+	}
+	return clientrules.LongestPingInterval(c.endpoint.gw.Policies.Of(c.endpoint.key.User.Tenant).Grace) + pingMargin
 }
 
 // pingInterval returns AskAfter, or less if a silent device's grace would otherwise end before its ping has timed out.
@@ -172,6 +187,10 @@ func (c *connection) onSilence(m silence) {
 	}
 	now := e.gw.Now()
 	c.silentSince, c.checkAt = m.since, now.Add(SilentCheckEvery)
+	if c.attention == quiet {
+		// The client may hear a node that cannot hear it. This pong makes it ping, and so find that out.
+		c.owePong()
+	}
 	c.reportAbsence(now)
 	e.session.report()
 }
@@ -182,6 +201,8 @@ func (c *connection) graceEnd(now time.Time) time.Time {
 	until := cmp.Or(c.lostAt, now).Add(grace)
 	if !c.sleptAt.IsZero() {
 		until = c.sleptAt.Add(grace)
+	} else if c.silent() && c.attention == quiet {
+		until = c.silentSince.Add(online.QuietTime + silenceLost + grace)
 	} else if c.silent() {
 		until = c.silentSince.Add(silenceLost + grace)
 	}
@@ -253,7 +274,7 @@ func (q *pings) expect(e *endpoint, now time.Time) {
 func (q *pings) arm() {
 	if !q.armed && !q.closed && len(q.unanswered) > 0 {
 		q.armed = true
-		q.env.Wheel.Schedule(&q.timer, q.unanswered[0].due)
+		q.env.Wheel.Schedule(&q.timer, wheel.RoundUp(q.unanswered[0].due, wheel.Beat))
 	}
 }
 

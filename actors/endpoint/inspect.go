@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rollcall/actors/env"
+	"rollcall/actors/online"
 	"rollcall/cluster/mailbox"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -278,6 +279,9 @@ func (e *endpoint) unacknowledged(sent int) Progress {
 	}
 	switch sent {
 	case 0:
+		if e.holdsUpdates() {
+			return e.lagging(fmt.Sprintf("held for up to %s, because nobody looks at its client", online.QuietTime))
+		}
 		return e.lagging("queued, not sent yet")
 	case 1:
 		// Only a client that delays its acknowledgements can count as caught up while a batch is unacknowledged.

@@ -27,7 +27,7 @@ type Conn interface {
 	Answer(id uint64, a Answer)
 	// Flush writes the queued output in as few writes as possible.
 	Flush()
-	// Ping asks the client for a sign of life.
+	// Ping queues a request for a sign of life.
 	Ping()
 	// LastHeard returns the time at which the client last sent anything. It may be called from any goroutine.
 	LastHeard() time.Time

@@ -17,21 +17,22 @@ import (
 // deviceSession holds the session that the client's device has published, and the device's publishes that the owner has
 // not answered yet.
 type deviceSession struct {
-	endpoint  *endpoint
-	alive     bool              // the device has published a session, or has inherited one
-	returning bool              // the client has reconnected and has not reported user activity since
-	failures  uint8             // how often in a row a statement has failed
-	lead      atomic.Int32      // how far the cluster's clock was ahead when the statement was made, in ms
-	last      *publishedSession // the latest change of the session; nil if this endpoint knows none
-	lastUsed  atomic.Int64      // when the device was last used, in unix ms; 0 if unknown
-	keptUntil int64             // when a session that was published without a connection ends, in unix ms; or 0
-	sleepEnd  int64             // see continueSleep
-	provingAt int64             // when prove sent a ping that is not answered yet, in unix ms; or 0
-	stateAt   int64             // when the statement must be sent, in unix ms; or 0
-	proof     atomic.Int64      // see connection.keepProof
-	statement atomic.Pointer[presence.Statement]
-	counted   *presence.Statement // the one that is in the gateway's checksum, or nil
-	queue     publishes
+	endpoint    *endpoint
+	alive       bool              // the device has published a session, or has inherited one
+	returning   bool              // the client has reconnected and has not reported user activity since
+	quietStored bool              // the owner has stored that this connection's client is quiet
+	failures    uint8             // how often in a row a statement has failed
+	lead        atomic.Int32      // how far the cluster's clock was ahead when the statement was made, in ms
+	last        *publishedSession // the latest change of the session; nil if this endpoint knows none
+	lastUsed    atomic.Int64      // when the device was last used, in unix ms; 0 if unknown
+	keptUntil   int64             // when a session that was published without a connection ends, in unix ms; or 0
+	sleepEnd    int64             // see continueSleep
+	provingAt   int64             // when prove sent a ping that is not answered yet, in unix ms; or 0
+	stateAt     int64             // when the statement must be sent, in unix ms; or 0
+	proof       atomic.Int64      // see connection.keepProof
+	statement   atomic.Pointer[presence.Statement]
+	counted     *presence.Statement // the one that is in the gateway's checksum, or nil
+	queue       publishes
 }
 
 // receive handles the messages that concern the session, and ignores others.
@@ -396,6 +397,8 @@ func (d *deviceSession) onPublishDone(m publishDone) {
 		d.retryStatement()
 	case m.session != nil && m.word != d.word(): // the newer statement may have arrived first, and found no session
 		d.state()
+	case m.session != nil:
+		d.quietStored = m.word.Quiet
 	}
 	d.queue.busy = false
 	if w := d.queue.waiting; len(w) > 0 {

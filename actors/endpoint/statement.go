@@ -60,7 +60,7 @@ func (d *deviceSession) revise() bool {
 	now, old := e.gw.Now(), d.word()
 	at := e.gw.Latest(now)
 	// The endpoint's statements stay in order, even if its connections were opened in another.
-	w := presence.Statement{Gateway: e.gw.Node.Name, Opened: max(c.openedAt, old.Opened), At: old.At, Cause: uint8(c.ending())}
+	w := presence.Statement{Gateway: e.gw.Node.Name, Opened: max(c.openedAt, old.Opened), At: old.At, Cause: uint8(c.ending()), Quiet: c.statesQuiet()}
 	switch rest := c.graceEnd(now).Sub(now) - SilentCheckEvery; {
 	case !c.absent() && c.conn != nil:
 		d.keptUntil = 0
@@ -172,6 +172,7 @@ func (d *deviceSession) onStated(m stated) {
 		d.retryStatement()
 	default:
 		d.failures = 0
+		d.quietStored = m.word.Quiet
 	}
 }
 

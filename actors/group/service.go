@@ -22,6 +22,7 @@ import (
 	"rollcall/actors/room"
 	"rollcall/directory"
 	"rollcall/internal/condition"
+	"rollcall/internal/wheel"
 	"rollcall/presence"
 )
 
@@ -167,6 +168,7 @@ func (s *Service) run(ctx context.Context) {
 		case answer := <-s.inquiries:
 			answer()
 		case <-ticks:
+			ticks = nil
 			s.onTick()
 		case <-ctx.Done():
 			return
@@ -174,7 +176,7 @@ func (s *Service) run(ctx context.Context) {
 		if len(s.tenants) == 0 && members.Idle() {
 			ticks = nil
 		} else if ticks == nil {
-			ticks = time.Tick(Tick)
+			ticks = wheel.Tick(Tick)
 		}
 	}
 }
@@ -223,7 +225,7 @@ func (s *Service) takeRequests() {
 	s.mu.Unlock()
 	var started []*Viewer
 	for v := range viewers {
-		requests := v.requests()
+		requests, refresh := v.requests()
 		for _, w := range slices.Clone(v.watches) {
 			if requests[w.request.Name] == w.request {
 				delete(requests, w.request.Name)
@@ -234,7 +236,7 @@ func (s *Service) takeRequests() {
 		for _, r := range requests {
 			s.begin(v, r)
 		}
-		if len(requests) > 0 {
+		if len(requests) > 0 || refresh {
 			started = append(started, v)
 		}
 	}

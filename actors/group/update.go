@@ -26,6 +26,7 @@ const (
 // progress records how far a viewer's watches are up to date. The times depend only on changes that the viewer may see.
 type progress struct {
 	unsettled  bool   // some watch must be looked at again at the next tick
+	catchingUp bool   // a client that is or was quiet is to get all changes now
 	held       bool   // changed counts wait for nextCounts
 	seesNobody bool   // the result of Conn.SeesNobody at the last update
 	edition    int    // the tenant's edition at the last update
@@ -67,12 +68,14 @@ const (
 func (u *updater) update(v *Viewer) {
 	t, seesNobody := v.tenant, v.conn.SeesNobody()
 	turn := !u.spread || (u.tick+int64(v.place))%PaceTicks == 0
-	changes := turn && u.tick >= v.nextChange && (v.held || v.revision != t.revision)
+	quiet, due := v.attention()
+	v.catchingUp = (v.catchingUp || due) && (v.held || v.revision != t.revision)
+	changes := v.catchingUp || !quiet && turn && u.tick >= v.nextChange && (v.held || v.revision != t.revision)
 	if !changes && !v.unsettled && v.edition == t.edition && v.seesNobody == seesNobody {
 		return
 	}
 	v.unsettled, v.edition, v.seesNobody = false, t.edition, seesNobody
-	counts := u.tick >= v.nextCounts || !v.watchesCrowd()
+	counts := v.catchingUp || u.tick >= v.nextCounts || !v.watchesCrowd()
 	found := u.check(v, changes, counts)
 	if found&sentChange != 0 && found&heldCounts != 0 { // counts must agree with the rows beside them
 		counts = true
@@ -85,6 +88,7 @@ func (u *updater) update(v *Viewer) {
 		v.unsettled = true
 	} else if changes {
 		v.revision, v.held = t.revision, found&heldCounts != 0
+		v.catchingUp = false
 	}
 	if found&(sentChange|heldCounts) != 0 {
 		v.nextChange = u.tick + PaceTicks
@@ -138,6 +142,13 @@ func (v *Viewer) ready() bool {
 	}
 	v.flush()
 	return v.conn.Ready()
+}
+
+func (v *Viewer) attention() (quiet, due bool) {
+	if c, ok := v.conn.(interface{ Attention() (bool, bool) }); ok {
+		return c.Attention()
+	}
+	return false, false
 }
 
 func (v *Viewer) flush() {

@@ -44,7 +44,8 @@ type Frame struct {
 }
 
 // Conn is a client's connection. The Service makes one call at a time, which must not block. If the connection also has a
-// method Flush(), SendGroup may buffer its frames until that is called.
+// method Flush(), SendGroup may buffer its frames until that is called. If it has Attention() (quiet, due bool), changes of
+// state wait while quiet is true, and are sent regardless of the pace once due has been.
 type Conn interface {
 	// Ready reports whether the connection has room for a frame with MaxFrameBytes of members.
 	Ready() bool
@@ -62,8 +63,9 @@ type Viewer struct {
 	id      presence.UserID
 	conn    Conn
 
-	mu     sync.Mutex
-	wanted map[string]*Request // by name
+	mu      sync.Mutex
+	wanted  map[string]*Request // by name
+	refresh bool                // Refresh has been called since the Service last looked
 
 	// These fields are used only by the Service.
 	watches []*watch
@@ -186,6 +188,14 @@ func (v *Viewer) admit(r *Request) error {
 	return nil
 }
 
+// Refresh has the viewer updated now, without waiting for the next tick.
+func (v *Viewer) Refresh() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.refresh = true
+	v.service.schedule(v)
+}
+
 // Unwatch ends a watch. An unknown name is ignored.
 func (v *Viewer) Unwatch(name string) {
 	v.forget(func(r *Request) bool { return r.Name == name })
@@ -220,8 +230,10 @@ func (v *Viewer) forget(match func(*Request) bool) {
 	}
 }
 
-func (v *Viewer) requests() map[string]*Request {
+func (v *Viewer) requests() (wanted map[string]*Request, refresh bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return maps.Clone(v.wanted)
+	refresh = v.refresh
+	v.refresh = false
+	return maps.Clone(v.wanted), refresh
 }

@@ -68,5 +68,9 @@ func SessionShare(user uint64, word presence.Statement) uint64 {
 	if !word.Here() {
 		return 0
 	}
-	return shard.SplitMix(user ^ shard.SplitMix(uint64(word.Opened)))
+	connection := uint64(word.Opened)
+	if word.Quiet {
+		connection = ^connection
+	}
+	return shard.SplitMix(user ^ shard.SplitMix(connection))
 }

@@ -114,7 +114,7 @@ func (s Session) contest(end Session, f Facts) merger {
 
 	word := s.Statement()
 	sameWrite := end.version.Millis() == s.version.Millis()
-	if sameWrite && s.HasLeft() && !f.disprovesGuess(max(word.Heard, word.Opened)) {
+	if sameWrite && s.HasLeft() && !s.disprovesGuess(max(word.Heard, word.Opened), &f) {
 		// The other owner has judged an earlier statement, and the departure shows that it was right.
 		end.version = max(end.version, s.version)
 	}

@@ -175,7 +175,7 @@ func (s Session) onStated(e Stated, f *Facts) (Session, Effects) {
 // isNews reports whether a statement says more than the older one. One without a time is provisional: the gateway is about
 // to make the real one.
 func isNews(word, old presence.Statement) bool {
-	repeats := old.At != 0 && old.Gateway == word.Gateway && old.Opened == word.Opened && old.Until == word.Until
+	repeats := old.At != 0 && old.Gateway == word.Gateway && old.Opened == word.Opened && old.Until == word.Until && old.Quiet == word.Quiet
 	return word.At != 0 && !repeats
 }
 
@@ -208,7 +208,7 @@ func (s Session) refute(e Stated, f *Facts) (restored Session, refuted bool) {
 		s.node = f.Node
 	}
 	s.at = 0
-	return s, f.Guessed != 0 && f.disprovesGuess(e.Heard) && !s.IsOverdue(f)
+	return s, f.Guessed != 0 && s.disprovesGuess(e.Heard, f) && !s.IsOverdue(f)
 }
 
 func (s Session) onGreeted(e Greeted) (Session, Effects) {
@@ -235,7 +235,7 @@ func (s Session) onShownOffline(f *Facts) Session {
 	if !s.State.IsContested() {
 		return s
 	}
-	if s.Statement().Here() && f.Guessed != 0 && f.disprovesGuess(f.gatewayAnswered()) {
+	if s.Statement().Here() && f.Guessed != 0 && s.disprovesGuess(f.gatewayAnswered(), f) {
 		// The gateway is lost and can refute nothing, but it still answered when the other owner had begun the grace. That
 		// owner was only cut off.
 		return s

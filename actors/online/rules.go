@@ -21,23 +21,26 @@ const (
 	LeaseTime = 60 * time.Second
 	// StoredLease is how long readers of a disk take a session for live. It adds the longest interval between two pings.
 	StoredLease = LeaseTime + 25*time.Second
+	// QuietTime is the interval at which a gateway and a quiet client hear of each other. Each notices the loss of the other
+	// that much later.
+	QuietTime = 25 * time.Second
 	// KeepTombstones is how long an owner remembers what has ended, so that an older copy cannot bring it back.
 	KeepTombstones = 24 * time.Hour
 )
 
 // Deadline returns when a session stops counting, or 0 while its device is here.
 func (s Session) Deadline(f *Facts) int64 {
-	word, grace := s.Statement(), f.Grace.Milliseconds()
+	word := s.Statement()
 	end := word.Until
 	if s.HasLeft() && s.State.IsContested() {
 		// The other owner has given the device its grace.
-		end -= grace
+		end -= f.Grace.Milliseconds()
 	}
 	if f.GatewayLost != 0 {
 		// A gateway that has spoken since was only cut off. After a partition, its statement may arrive before it is a member.
 		said := time.UnixMicro(word.At).UnixMilli()
-		afterLoss := max(f.GatewayLost, said) + grace
-		if s.State.IsContested() && word.Here() && f.Guessed != 0 && !f.disprovesGuess(max(said, f.gatewayAnswered())) {
+		afterLoss := max(f.GatewayLost, said) + s.afterLoss(f)
+		if s.State.IsContested() && word.Here() && f.Guessed != 0 && !s.disprovesGuess(max(said, f.gatewayAnswered()), f) {
 			// The other owner was right, and has only noticed the loss sooner.
 			afterLoss = min(afterLoss, f.Guessed)
 		}
@@ -77,8 +80,16 @@ func (s Session) age(f *Facts) time.Duration {
 	return time.UnixMilli(f.ClusterNow()).Sub(time.UnixMilli(news))
 }
 
-// disprovesGuess reports whether a sign of life is from after the other owner had begun the grace.
-func (f *Facts) disprovesGuess(heard int64) bool { return heard > f.Guessed-f.Grace.Milliseconds() }
+// afterLoss returns for how many milliseconds a session outlasts its gateway.
+func (s Session) afterLoss(f *Facts) int64 {
+	if s.Statement().Quiet {
+		return (QuietTime + f.Grace).Milliseconds()
+	}
+	return f.Grace.Milliseconds()
+}
+
+// disprovesGuess reports whether a sign of life is from after the other owner had lost the gateway.
+func (s Session) disprovesGuess(heard int64, f *Facts) bool { return heard > f.Guessed-s.afterLoss(f) }
 
 // gatewayAnswered returns until when a lost gateway has surely answered.
 func (f *Facts) gatewayAnswered() int64 {

@@ -197,6 +197,13 @@ func (v *Visitor) LeaveAll() {
 	}
 }
 
+// InAny reports whether the visitor is in a room, or about to be.
+func (v *Visitor) InAny() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return len(v.visits) > 0
+}
+
 func (v *Visitor) leave(room string) {
 	x := v.visits[room]
 	if x == nil {

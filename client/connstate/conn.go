@@ -3,6 +3,7 @@ package connstate
 import (
 	"time"
 
+	"rollcall/internal/clientrules"
 	"rollcall/internal/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -46,6 +47,8 @@ type Conn struct {
 	Place *PlaceSeeker
 	// PingsOptional is for a client that may send no pings. No acknowledgement then waits for one.
 	PingsOptional bool
+	// Quiet says that nobody looks at the client, so that its updates may wait. After a change, ask PingDue again.
+	Quiet bool
 
 	phase phase
 	// What the hello has said.
@@ -54,6 +57,10 @@ type Conn struct {
 	acks     limit.Bucket
 	pings    Pings
 	nodePing time.Duration // the longest time between two frames of the node
+
+	saidQuiet bool // what the last ping has said
+	// The silences after which to ping, as the welcome has announced them.
+	activeAfter, idleAfter time.Duration
 }
 
 // Hello completes h with the session to resume and the offer to move, and returns the connection's first frame.
@@ -81,7 +88,12 @@ func (c *Conn) Receive(f *messages.ServerFrame, now time.Time) Event {
 		if c.phase == greeting {
 			return c.onWelcome(x.Welcome, now)
 		}
-	case *messages.ServerFrame_Pong, *messages.ServerFrame_Done, *messages.ServerFrame_Error:
+	case *messages.ServerFrame_Pong:
+		c.pings.Reply(now)
+		if c.saidQuiet {
+			c.pings.rest(x.Pong.GetPingAfterMs(), now)
+		}
+	case *messages.ServerFrame_Done, *messages.ServerFrame_Error:
 		// Any answer shows that the node reads what the client sends.
 		c.pings.Reply(now)
 	case *messages.ServerFrame_Notice:
@@ -93,12 +105,10 @@ func (c *Conn) Receive(f *messages.ServerFrame, now time.Time) Event {
 func (c *Conn) onWelcome(w *messages.Welcome, now time.Time) Event {
 	c.phase = open
 	c.nodePing = time.Duration(w.PingMs) * time.Millisecond
-	if c.mobile {
-		// A phone pings as rarely as it may, to spare its battery.
-		c.pings.Welcome(w.IdlePingAfterMs, now)
-	} else {
-		c.pings.Welcome(w.PingAfterMs, now)
-	}
+	c.activeAfter = announced(w.PingAfterMs, clientrules.MaxPingAfter)
+	c.idleAfter = announced(w.IdlePingAfterMs, clientrules.MaxPingAfter)
+	c.chooseInterval()
+	c.pings.Reply(now)
 
 	if c.Place != nil {
 		c.Place.Welcomed()
@@ -109,6 +119,15 @@ func (c *Conn) onWelcome(w *messages.Welcome, now time.Time) Event {
 		s.Receiver.AckInPings()
 	}
 	return s.Welcome(w.Session, w.Resumed)
+}
+
+func (c *Conn) chooseInterval() {
+	if c.mobile || c.saidQuiet {
+		// A phone pings as rarely as it may, to spare its battery.
+		c.pings.After = c.idleAfter
+	} else {
+		c.pings.After = c.activeAfter
+	}
 }
 
 func (c *Conn) onNotice(n *messages.Notice) Event {
@@ -129,7 +148,8 @@ func (c *Conn) onNotice(n *messages.Notice) Event {
 // AckDue returns when to call Ack, or false if no acknowledgement is owed. The time keeps to the node's limit.
 func (c *Conn) AckDue(now time.Time) (time.Time, bool) {
 	due, owed := c.Session.Receiver.AckDue()
-	if !owed || due.After(now) {
+	// While a quiet client rests, the acknowledgement has no ping to wait for.
+	if !owed || due.After(now) && c.pings.restUntil.IsZero() {
 		return due, owed
 	}
 	trial := c.acks
@@ -149,6 +169,10 @@ func (c *Conn) AcksInPings() bool { return c.lazy && c.pings.After > 0 }
 
 // PingDue returns when to call Ping, or false while the last ping has no answer.
 func (c *Conn) PingDue() (time.Time, bool) {
+	if c.Quiet != c.saidQuiet {
+		// The node must learn of that now.
+		return c.pings.Heard, true
+	}
 	if !c.pings.Pinged.IsZero() {
 		return time.Time{}, false
 	}
@@ -157,8 +181,13 @@ func (c *Conn) PingDue() (time.Time, bool) {
 
 // Ping returns a ping that is sent now, with the acknowledgement that is owed.
 func (c *Conn) Ping(now time.Time) *messages.ClientFrame {
-	c.pings.Pinged = now
-	ping, r := new(messages.Ping), &c.Session.Receiver
+	if c.pings.Pinged.IsZero() {
+		c.pings.Pinged = now
+	}
+	c.saidQuiet = c.Quiet
+	c.chooseInterval()
+	c.pings.rest(0, now)
+	ping, r := &messages.Ping{Quiet: c.Quiet}, &c.Session.Receiver
 	if _, owed := r.AckDue(); owed && c.AcksInPings() {
 		ping.Seq = r.Ack()
 	}

@@ -9,10 +9,11 @@ import (
 
 const (
 	minPongWait = 3 * time.Second
-	// These two apply while the node sends updates but no replies, so it may not be receiving. Their sum is below the
-	// 28 s after which the node shows the device as gone.
-	pingAfterReply = 10 * time.Second
-	deafPongWait   = 12 * time.Second
+	// deafPongWait applies while the node sends updates but no replies, so it may not be receiving. With
+	// clientrules.PingAfterReply it is below the 28 s after which the node shows the device as gone.
+	deafPongWait = 12 * time.Second
+	// longestRest bounds the time for which a pong frees a quiet client from pinging.
+	longestRest = 30 * time.Second
 	// pongWaitFactor is the ratio of the wait for a pong to the slowest recent one. It keeps the
 	// client with a node that is busy or far away.
 	pongWaitFactor = 4
@@ -31,6 +32,7 @@ type Pings struct {
 	Pinged    time.Time // time of the unanswered ping; zero if there is none
 	slowest   time.Duration
 	slowestAt time.Time
+	restUntil time.Time // no ping is needed before this time; zero unless a pong has said so
 }
 
 // Reply records that the node has answered a frame. Any answer counts as a pong.
@@ -50,17 +52,27 @@ func (v *Pings) recent(now time.Time) time.Duration {
 	return v.slowest
 }
 
-// Welcome takes one of the intervals from a node's welcome, in milliseconds. The welcome counts as a reply.
-func (v *Pings) Welcome(ms int64, now time.Time) {
-	v.After = time.Duration(min(max(ms, 0), clientrules.MaxPingAfter.Milliseconds())) * time.Millisecond
-	v.Reply(now)
+// announced returns a time that a node has given in milliseconds.
+func announced(ms int64, most time.Duration) time.Duration {
+	return time.Duration(min(max(ms, 0), most.Milliseconds())) * time.Millisecond
+}
+
+// rest takes the pingAfterMs of a pong, or 0 if the client must ping as usual.
+func (v *Pings) rest(ms int64, now time.Time) {
+	v.restUntil = time.Time{}
+	if ms > 0 {
+		v.restUntil = now.Add(announced(ms, longestRest))
+	}
 }
 
 func (v *Pings) after() time.Duration { return cmp.Or(v.After, clientrules.PingAfter) }
 
 // PingAt returns when the next ping is due.
 func (v *Pings) PingAt() time.Time {
-	return v.Heard.Add(min(v.after(), v.replied.Sub(v.Heard)+max(pingAfterReply, v.after())))
+	if !v.restUntil.IsZero() {
+		return v.restUntil
+	}
+	return v.Heard.Add(min(v.after(), v.replied.Sub(v.Heard)+max(clientrules.PingAfterReply, v.after())))
 }
 
 // Deadline returns the time at which to give up on the node. It is at most limit after the last frame.

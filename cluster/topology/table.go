@@ -113,6 +113,11 @@ func (t *Table) Member(id string) (Member, bool) {
 	return Member{}, false
 }
 
+// AllSpeak reports whether every member has at least the given version of the protocol.
+func (t *Table) AllSpeak(protocol uint32) bool {
+	return !slices.ContainsFunc(t.Members, func(m Member) bool { return m.Protocol < protocol })
+}
+
 // Shards returns the number of shards that a member owns.
 func (t *Table) Shards(id string) int {
 	if i, ok := t.places[id]; ok {

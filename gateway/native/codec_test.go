@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -69,7 +70,7 @@ func TestEncodersAppend(t *testing.T) {
 			"done":    func(b []byte) []byte { return c.done(b, 1, 0, &endpoint.Answer{Version: 5}, remarks{}) },
 			"failure": func(b []byte) []byte { return c.failure(b, 1, 0, messages.ErrBadID) },
 			"notice":  func(b []byte) []byte { return c.notice(b, notice{Code: "x", AfterMS: 1}) },
-			"pong":    c.pong,
+			"pong":    func(b []byte) []byte { return c.pong(b, time.Second) },
 		} {
 			alone, behind := encode(nil), encode([]byte("before"))
 			if len(alone) == 0 || string(behind) != "before"+string(alone) {

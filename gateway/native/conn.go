@@ -99,7 +99,7 @@ func (s *stream) Answer(id uint64, a endpoint.Answer) {
 func (s *stream) Flush() { s.ws.Flush() }
 
 // Ping implements endpoint.Conn.
-func (s *stream) Ping() { s.ws.Ping() }
+func (s *stream) Ping() { s.ws.QueuePing() }
 
 // The endpoint finds these methods by type assertions, so their loss would otherwise go unnoticed.
 var (
@@ -107,6 +107,7 @@ var (
 	_    interface{ OneWay() }               = (*events)(nil)
 
 	_ interface{ Proof(time.Time) time.Time } = (*stream)(nil)
+	_ endpoint.QuietConn                      = (*stream)(nil)
 )
 
 // RoundTrip is an optional method of endpoint.Conn.

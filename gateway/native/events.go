@@ -257,7 +257,6 @@ func (e *events) Flush() {
 // Ping implements endpoint.Conn. It sends a comment line, because a write detects a dead connection.
 func (e *events) Ping() {
 	_ = e.out.Queue([]byte(":\n\n")) // a full outbox already has data to write
-	e.out.Flush()
 }
 
 // OneWay is an optional method of endpoint.Conn. Without regular pings, proxies would cut an idle stream.

@@ -54,6 +54,7 @@ type frame struct {
 	Replace  bool     `json:"replace"`
 	Active   *bool    `json:"active"`
 	Asleep   bool     `json:"asleep"`
+	Quiet    bool     `json:"quiet"`
 	SentAt   uint64   `json:"sentAt"`
 	front.Source
 	groupFields
@@ -82,8 +83,10 @@ func (f *frame) Fields() []string {
 		own = "room size data dataAgeMs typing listen grant"
 	case typeLeaveRoom:
 		own = "room"
-	case typeAck, typePing:
+	case typeAck:
 		own = "seq"
+	case typePing:
+		own = "seq quiet"
 	case typeActivity:
 		own = "active asleep"
 	case typeToken:
@@ -176,7 +179,7 @@ type codec interface {
 	failure(b []byte, id, now uint64, e *messages.Error, users ...string) []byte
 	notice(b []byte, n notice) []byte
 	changed(b []byte, kinds []string) []byte
-	pong(b []byte) []byte
+	pong(b []byte, pingAfter time.Duration) []byte
 	member(p *messages.PersonJSON, s *presence.State) []byte // encodes one member, for inclusion in a group frame
 	group(b []byte, f *group.Frame) []byte
 	room(f *room.Frame) []byte // returns the whole frame, which all its receivers share

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"strconv"
+	"time"
 
 	"rollcall/actors/endpoint"
 	"rollcall/gateway/front"
@@ -129,7 +130,13 @@ func (jsonCodec) changed(b []byte, kinds []string) []byte {
 	}{kinds})
 }
 
-func (jsonCodec) pong(b []byte) []byte { return append(b, `{"type":"pong"}`...) }
+func (jsonCodec) pong(b []byte, pingAfter time.Duration) []byte {
+	b = append(b, `{"type":"pong"`...)
+	if pingAfter != 0 {
+		b = strconv.AppendInt(append(b, `,"pingAfterMs":`...), pingAfter.Milliseconds(), 10)
+	}
+	return append(b, '}')
+}
 
 // appendTyped appends v as a JSON object with a leading "type" member. v must be a struct that encodes to at least one
 // member.

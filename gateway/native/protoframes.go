@@ -48,7 +48,7 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 	case *messages.ClientFrame_Ack:
 		f.Type, f.Seq = typeAck, x.Ack.GetSeq()
 	case *messages.ClientFrame_Ping:
-		f.Type, f.Seq = typePing, x.Ping.GetSeq()
+		f.Type, f.Seq, f.Quiet = typePing, x.Ping.GetSeq(), x.Ping.GetQuiet()
 	case *messages.ClientFrame_Activity:
 		active := x.Activity.GetActive()
 		f.Type, f.Active, f.Asleep = typeActivity, &active, x.Activity.GetAsleep()
@@ -148,7 +148,12 @@ func (protoCodec) changed(b []byte, kinds []string) []byte {
 
 var protoPong = encoded(&messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})
 
-func (protoCodec) pong(b []byte) []byte { return append(b, protoPong...) }
+func (protoCodec) pong(b []byte, pingAfter time.Duration) []byte {
+	if pingAfter == 0 {
+		return append(b, protoPong...)
+	}
+	return appendFrame(b, &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{PingAfterMs: pingAfter.Milliseconds()}}})
+}
 
 func appendFrame(b []byte, m *messages.ServerFrame) []byte { return append(b, encoded(m)...) }
 

@@ -65,6 +65,7 @@ type stream struct {
 	warning  atomic.Int64 // nanoseconds until the token expires, for a pending warning; 0 if none is pending
 	remarks  pendingRemarks
 
+	attention
 	sight
 	absence
 	endNote
@@ -157,7 +158,7 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 	}
 	if err != nil {
 		err = s.limits.broken(err, now)
-	} else if err = s.limits.admit(f.Type, now); err == nil {
+	} else if err = s.admit(f, now); err == nil {
 		s.noteIgnored(f)
 		err = s.handle(f)
 	}
@@ -213,19 +214,17 @@ func (s *stream) handle(f *frame) error {
 	case typeUnwatchGroup:
 		return s.unwatchGroup(f)
 	case typeEnterRoom:
+		defer s.noteRooms()
 		return s.enterRoom(f)
 	case typeLeaveRoom:
+		defer s.noteRooms()
 		return s.leaveRoom(f)
 	case typeActivity:
 		return s.active(f, w)
 	case typeToken:
 		return s.refresh(f)
 	case typePing:
-		s.send(s.codec.pong)
-		if f.Seq == 0 {
-			return nil
-		}
-		return s.link.Ack(f.Seq)
+		return s.ping(f)
 	case typeBye:
 		if s.rooms != nil {
 			s.rooms.LeaveAll()

@@ -194,7 +194,8 @@ func TestPeerVanishes(t *testing.T) {
 		if err := c.Send(Text, nil); !errors.Is(err, ErrClosed) {
 			t.Fatalf("Send after the end: %v, want ErrClosed", err)
 		}
-		c.Ping()
+		c.QueuePing()
+		c.Flush()
 		c.Flush()
 		c.Close(CodeNormal, "")
 		<-c.Done()

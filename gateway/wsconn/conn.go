@@ -98,6 +98,7 @@ func (c *Conn) run() {
 		}
 	}()
 	c.cfg.pollers.remove(c)
+	c.endMute()
 	if c.readErr == nil && !c.stopped && c.takeEarly() {
 		c.readErr = c.read(c.take)
 	}
@@ -252,15 +253,13 @@ func (c *Conn) Send(op Op, payload []byte) error {
 	return nil
 }
 
-// Ping sends a ping, unless the outbox is full.
-func (c *Conn) Ping() {
+// QueuePing queues a ping, unless the outbox is full.
+func (c *Conn) QueuePing() {
 	var payload []byte
 	if e := c.echo.Load(); e != nil { // a peer may answer only the last of several pings
 		payload = e.payload
 	}
-	if c.queue(ws.OpPing, payload) == nil {
-		c.flush()
-	}
+	_ = c.queue(ws.OpPing, payload) // a peer that does not read would not answer
 }
 
 // echo is a ping whose own pong is awaited.
@@ -273,7 +272,8 @@ type echo struct {
 // sent before the call. done runs like onMessage. A later call replaces one that is still waiting.
 func (c *Conn) RoundTrip(done func()) {
 	c.echo.Store(&echo{strconv.AppendUint(nil, rand.Uint64(), 36), done})
-	c.Ping()
+	c.QueuePing()
+	c.flush()
 }
 
 // LastHeard returns when the last complete frame of any kind arrived, or the time of the handshake if none has. The

@@ -19,7 +19,7 @@
 // Data is written in the order in which it was queued, also across goroutines, and
 // the close frame comes last. Nothing is durable: data that is unread when
 // the connection ends is lost, and the layer above must be able to send it
-// again. Queue, Flush, Send, Ping and Close never wait for the peer.
+// again. Queue, Flush, Send, QueuePing and Close never wait for the peer.
 //
 // On Linux an idle connection has no goroutine until it starts to close and, without
 // TLS, no buffer either. Frames are encrypted before they enter the outbox (see

@@ -62,7 +62,8 @@ func TestCoderClient(t *testing.T) {
 		if err := ws.Ping(ctx); err != nil {
 			t.Fatalf("ping: %v", err)
 		}
-		c.Ping()
+		c.QueuePing()
+		c.Flush()
 		within(t, pinged, "our ping at the client")
 		c.Close(4503, "elsewhere")
 		var ce websocket.CloseError

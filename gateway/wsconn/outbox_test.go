@@ -277,7 +277,8 @@ func TestConcurrentUse(t *testing.T) {
 						c.Flush()
 					}
 					if i%50 == 0 {
-						c.Ping()
+						c.QueuePing()
+						c.Flush()
 					}
 				}
 				_, _, _ = c.Buffered(), c.LastHeard(), c.RemoteAddr()
@@ -350,7 +351,8 @@ func TestRoundTripEndsOnlyWithItsOwnPong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Ping()
+	c.QueuePing()
+	c.Flush()
 	p.want(0x89, string(ping.payload))
 	p.send(slices.Concat(masked(0x8a, ""), masked(0x81, "old"), masked(0x8a, string(ping.payload)), masked(0x8a, string(ping.payload)), masked(0x81, "new")))
 	for _, want := range []string{"old", "done", "new"} {

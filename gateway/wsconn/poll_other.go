@@ -26,3 +26,11 @@ func (*pollers) remove(*Conn) {}
 func (s *socket) readSocket(on func(chunk []byte) bool) error { return s.readBlocking(on) }
 
 func sinceAck(net.Conn) time.Duration { return 0 }
+
+// Mute does nothing on this platform.
+func (*Conn) Mute() {}
+
+// Unmute does nothing on this platform.
+func (*Conn) Unmute() {}
+
+func (*Conn) endMute() {}

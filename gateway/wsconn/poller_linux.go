@@ -36,6 +36,7 @@ type polled struct {
 	busy   bool // the connection is queued, is being read by a worker, or has left the poller
 	again  bool // another event arrived while it was busy
 	hungUp bool
+	muting muting
 }
 
 // add registers c with the poller. If it returns false, c needs its own reading goroutine.
@@ -147,6 +148,9 @@ func (c *Conn) turn() {
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
+		if c.muting == unmuting {
+			c.lowerMark()
+		}
 		if c.hungUp || c.readErr != nil || c.stopped || c.endBy.Load() != 0 {
 			go c.run()
 		} else if c.busy = false; rest || c.again {

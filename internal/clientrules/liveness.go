@@ -18,3 +18,13 @@ func PingIntervals(configured, grace time.Duration) (active, idle time.Duration)
 	idle = min(max(grace-moveTime, min(configured, PingAfter)), MaxPingAfter)
 	return min(configured, idle), idle
 }
+
+// PingAfterReply is the longest time for which a client takes updates as a sign of life. It then pings, because a node may
+// send without receiving.
+const PingAfterReply = 10 * time.Second
+
+// LongestPingInterval returns the longest time between two pings of a client that is not quiet, whatever a node is set to.
+func LongestPingInterval(grace time.Duration) time.Duration {
+	_, idle := PingIntervals(MaxPingAfter, grace)
+	return max(idle, PingAfterReply)
+}

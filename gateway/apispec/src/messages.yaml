@@ -374,6 +374,7 @@ components:
       properties:
         type: {type: string, enum: [ping]}
         seq: {<<: *long, minimum: 0, description: "Acknowledges as an ack frame does, if the welcome has pingAfterMs."}
+        quiet: {type: boolean, description: "Nobody looks at the client, so its updates may wait for the next pong. A ping without it ends that."}
     ByeFrame:
       type: object
       description: Ends the device's session, and forgets its list.
@@ -559,4 +560,9 @@ components:
       properties:
         type: {type: string, enum: [changed]}
         kinds: {type: array, items: {type: string}, description: "What to read again: `directory` or `account`. Ignore other values."}
-    PongFrame: {type: object, required: [type], properties: {type: {type: string, enum: [pong]}}}
+    PongFrame:
+      type: object
+      required: [type]
+      properties:
+        type: {type: string, enum: [pong]}
+        pingAfterMs: {type: integer, description: "For a quiet client: the node sends another pong within this time, so no ping is needed before."}
