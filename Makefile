@@ -89,6 +89,11 @@ compare: bin/centrifugo bin/nats-server ## measure a node beside mosquitto, NATS
 	@tools/compare -rounds $(ROUNDS) -into docs/performance.md
 	@$(MAKE) --no-print-directory compare-cluster ROUNDS=$(ROUNDS)
 
+.PHONY: compare-day
+compare-day: ROUNDS := 3
+compare-day: bin/centrifugo bin/nats-server ## measure a working day with TLS beside mosquitto, NATS and Centrifugo; 9 minutes for each of ROUNDS (3)
+	@tools/compare -day -rounds $(ROUNDS) -into docs/performance.md
+
 .PHONY: compare-cluster
 compare-cluster: ROUNDS := 3
 compare-cluster: bin/nats-server ## measure three nodes beside three NATS servers with a key-value bucket; 2 minutes for each of ROUNDS (3)

@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -20,7 +21,8 @@ const centrifugoConfig = `{
 }`
 
 func startCentrifugo(ctx context.Context, r *run) (*server, error) {
-	n, err := r.startPeer(ctx, "centrifugo", "centrifugo.json", centrifugoConfig)
+	n, err := r.startPeer(ctx, "centrifugo", "centrifugo.json",
+		strings.Replace(centrifugoConfig, `"port"`, r.withTLS(`"tls": {"enabled": true, "cert_pem": %q, "key_pem": %q}, `)+`"port"`, 1))
 	post := func(user int, payload []byte) (path, header, body string) {
 		return "/api/publish", "X-API-Key: compare", fmt.Sprintf(`{"channel":%q,"data":%s}`, topic(user), payload)
 	}

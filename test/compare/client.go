@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -30,7 +31,9 @@ type publishing interface {
 // client serves all connections from one thread.
 type client struct {
 	*ledger
-	ports  []int // the nodes' ports; connections go to them in turn
+	secure *tls.Config // nil without TLS
+	naps   bool        // the client sleeps a little when it has nothing to do, because the server may need its CPU
+	ports  []int       // the nodes' ports; connections go to them in turn
 	poll   int
 	conns  []*conn // indexed by user, followed by the connections that only publish
 	ready  int
@@ -47,6 +50,7 @@ type conn struct {
 	fd, port, user int
 	unconfirmed    int
 	rest, out      []byte
+	cipher         *cipher // nil without TLS
 	pinger         *pinger // nil unless the connection pings
 }
 
@@ -97,6 +101,10 @@ func (c *conn) dial() {
 		return
 	}
 	c.fd = fd
+	if c.secure != nil {
+		c.cipher, err = handshake(fd, c.secure)
+		c.check(err)
+	}
 	c.check(unix.EpollCtl(c.poll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(c.user)}))
 	c.open(c)
 	c.flush()
@@ -127,12 +135,18 @@ func (c *client) until(ctx context.Context, step func() bool) error {
 		for _, e := range c.events[:max(n, 0)] {
 			c.conns[e.Fd].read()
 		}
+		if n <= 0 && c.naps {
+			nap()
+		}
 	}
 	return errors.Join(c.err, ctx.Err())
 }
 
 func (c *conn) read() {
 	n, err := transfer(unix.SYS_READ, c.fd, c.in[copy(c.in, c.rest):])
+	if c.cipher != nil && n > 0 {
+		n, err = c.cipher.decrypt(c.in[len(c.rest):], n)
+	}
 	c.now = time.Now()
 	c.pinger.hear(c.now)
 	in := c.in[:len(c.rest)+n]
@@ -146,10 +160,13 @@ func (c *conn) read() {
 }
 
 func (c *conn) flush() {
-	for rest := c.out; len(rest) > 0 && c.err == nil; {
-		n, err := transfer(unix.SYS_WRITE, c.fd, rest)
+	switch {
+	case len(c.out) == 0 || c.err != nil:
+	case c.cipher != nil:
+		_, err := c.cipher.tls.Write(c.out)
 		c.check(err)
-		rest = rest[n:]
+	default:
+		c.check(writeAll(c.fd, c.out))
 	}
 	c.out = c.out[:0]
 }

@@ -19,17 +19,22 @@ const (
 	payloadFormat = payloadMark + `%08d%08d","availability":"Busy","activity":"InAMeeting","device":"Web","x":"%034d"}`
 )
 
+// everywhere is the histogram of the times until all watchers have a publish, or a newer one.
+const everywhere = measure.Staleness
+
 // ledger tracks watches, publishes and deliveries. Users are numbered, and each watches those at a fixed set of
 // distances from its own number. One extra user, the hot one, is watched by all and watches nobody.
 type ledger struct {
-	users     int  // number of ordinary users, and also the hot user's number
-	skips     bool // the server may skip a publish that a newer one has replaced
-	bare      bool // nobody watches anybody
+	users     int                    // number of ordinary users, and also the hot user's number
+	skips     bool                   // the server may skip a publish that a newer one has replaced
+	bare      bool                   // nobody watches anybody
+	looks     func(watcher int) bool // only the latencies of these watchers count; nil for all
 	distances []int
 	place     []int // by distance between two users: the 1-based index in the watch list; 0 if not watched
 
 	seen      [][contacts + 1]int // last publish received, by watcher and place; place 0 is the hot user
 	published [][]publish         // indexed by user
+	publishes int
 	inFlight  int
 	delivered int // deliveries completed, including publishes that were replaced by a newer one
 	received  int
@@ -66,6 +71,8 @@ func (l *ledger) watchedBy(watcher int) []int {
 	return list
 }
 
+func (l *ledger) isLooking(watcher int) bool { return l.looks == nil || l.looks(watcher) }
+
 // publish records a publish and returns its payload.
 func (l *ledger) publish(user int, due time.Time) []byte {
 	p := publish{due, contacts}
@@ -73,6 +80,7 @@ func (l *ledger) publish(user int, due time.Time) []byte {
 		p.missing = l.users
 	}
 	l.published[user] = append(l.published[user], p)
+	l.publishes++
 	l.inFlight++
 	return fmt.Appendf(nil, payloadFormat, user, len(l.published[user]), 0)
 }
@@ -113,8 +121,11 @@ func (l *ledger) deliver(watcher, user, number int, now time.Time) error {
 	for l.received++; *seen < number; *seen++ {
 		p := &l.published[user][*seen]
 		l.delivered++
-		l.latencies.Record(measure.Received, 0, now.Sub(p.due))
+		if l.isLooking(watcher) {
+			l.latencies.Record(measure.Received, 0, now.Sub(p.due))
+		}
 		if p.missing--; p.missing == 0 {
+			l.latencies.Record(everywhere, 0, now.Sub(p.due))
 			l.inFlight--
 		}
 	}

@@ -63,6 +63,8 @@ func (c cpus) pinned(command ...string) []string {
 // gauge measures the CPU time of one loopback write and read on the server's CPU. It serves as a yardstick, because the
 // speed of a shared machine varies from minute to minute.
 func (c cpus) gauge() (time.Duration, error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return 0, err
@@ -82,7 +84,10 @@ func (c cpus) gauge() (time.Duration, error) {
 		return 0, err
 	}
 	defer func() { _ = unix.Close(fd) }()
-	err = pin(0, c.server)
+	if c != (cpus{}) {
+		defer func() { _ = pin(0, c.client) }() // it has been pinned there before
+		err = pin(0, c.server)
+	}
 	buf, n := make([]byte, payloadSize), time.Duration(0)
 	begin := cpuTime(unix.CLOCK_THREAD_CPUTIME_ID)
 	for ; err == nil && (n%200 != 0 || cpuTime(unix.CLOCK_THREAD_CPUTIME_ID)-begin < 100*time.Millisecond); n++ {
@@ -90,7 +95,7 @@ func (c cpus) gauge() (time.Duration, error) {
 			_, err = transfer(unix.SYS_READ, fd, buf)
 		}
 	}
-	return (cpuTime(unix.CLOCK_THREAD_CPUTIME_ID) - begin) / max(n, 1), errors.Join(err, pin(0, c.client))
+	return (cpuTime(unix.CLOCK_THREAD_CPUTIME_ID) - begin) / max(n, 1), err
 }
 
 // detach takes a socket out of Go's poller, which would be woken for each write.
@@ -131,6 +136,23 @@ func transfer(call uintptr, fd int, b []byte) (int, error) {
 		return 0, errors.New("closed by the server")
 	}
 	return int(n), nil
+}
+
+func writeAll(fd int, b []byte) error {
+	for len(b) > 0 {
+		n, err := transfer(unix.SYS_WRITE, fd, b)
+		if err != nil {
+			return err
+		}
+		b = b[n:]
+	}
+	return nil
+}
+
+// nap sleeps for 0.1 ms. Unlike a wait for input, it does not make a server pay for waking the client.
+func nap() {
+	t := unix.NsecToTimespec(int64(100 * time.Microsecond))
+	_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&t)), 0, 0) // a signal only shortens it
 }
 
 func cpuTime(clock int32) time.Duration {

@@ -30,7 +30,7 @@ type options struct {
 	node, before, commit string
 	into                 string
 	cluster, perContact  bool
-	rooms                bool
+	rooms, day, unpinned bool
 	storedLists, bare    bool
 }
 
@@ -39,18 +39,20 @@ func main() {
 	all := regexp.MustCompile(".")
 	flag.IntVar(&o.rounds, "rounds", 3, "runs of each system, taken in turn; the table has the medians")
 	flag.IntVar(&o.users, "users", 0, "connections, each of one user (default 5000, with -cluster 2000)")
-	flag.DurationVar(&o.duration, "duration", 0, "measured time of each load (default 4s, with -cluster 5s, with -rooms 10s)")
+	flag.DurationVar(&o.duration, "duration", 0, "measured time of each load (default 4s, with -cluster 5s, with -rooms 10s, with -day 25s)")
+	flag.BoolVar(&o.day, "day", false, "compare the cost of a working day with TLS, on all CPUs")
+	flag.BoolVar(&o.unpinned, "all-cpus", false, "the servers may use all CPUs, as they always do with -day")
 	flag.BoolVar(&o.cluster, "cluster", false, "compare three nodes with three NATS servers and a replicated key-value bucket")
 	flag.BoolVar(&o.rooms, "rooms", false, "compare rooms with Centrifugo's presence")
 	flag.BoolVar(&o.perContact, "watcher-per-contact", false, "with -cluster: a NATS client has one watcher for each contact, not one for all")
 	flag.BoolVar(&o.storedLists, "stored-lists", false, "Rollcall stores the watch lists, which the TypeScript SDK asks it not to")
 	flag.BoolVar(&o.bare, "bare", false, "measure only logins without watches")
 	flag.TextVar(&o.systems, "systems", all, "only the systems that match this `regexp`")
-	flag.TextVar(&o.loads, "loads", all, "only the loads that match this `regexp`: day, steady, busy, overload, hot; with -rooms typing, fill, reconnect, count, idle")
+	flag.TextVar(&o.loads, "loads", all, "only the loads that match this `regexp`: steady, busy, overload, hot; with -day looking, quiet, defaults; with -rooms typing, fill, reconnect, count, idle")
 	flag.StringVar(&o.node, "node", "bin/node", "Rollcall's `program`; the others are looked for in PATH")
 	flag.StringVar(&o.before, "before", "", "another `program` of Rollcall, measured as the system \"before\"")
 	flag.StringVar(&o.commit, "commit", "unknown", "of the node, for the printed heading")
-	flag.StringVar(&o.into, "into", "", "Markdown `file` whose part between the markers of compare, compare-cluster or compare-rooms is rewritten")
+	flag.StringVar(&o.into, "into", "", "Markdown `file` whose part between the markers of compare, compare-day, compare-cluster or compare-rooms is rewritten")
 	flag.Parse()
 	debug.SetGCPercent(800)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -68,6 +70,11 @@ func (o *options) choose() (comparison, error) {
 	switch {
 	case o.rooms && (o.cluster || o.bare || o.storedLists || o.users != 0):
 		return c, errors.New("-rooms has its own scenarios: leave out -cluster, -bare, -stored-lists and -users")
+	case o.day && (o.rooms || o.cluster || o.bare):
+		return c, errors.New("-day has its own systems and loads: leave out -rooms, -cluster and -bare")
+	case o.day:
+		c = o.days()
+		o.unpinned = true
 	case o.rooms:
 		c = o.roomServers()
 	case o.cluster:
@@ -89,9 +96,11 @@ func (o *options) compare(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	cpus, err := takeCPUs()
-	if err != nil {
-		return err
+	var cpus cpus
+	if !o.unpinned {
+		if cpus, err = takeCPUs(); err != nil {
+			return err
+		}
 	}
 	measured := results{}
 	for range o.rounds {

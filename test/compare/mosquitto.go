@@ -5,8 +5,12 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
+	"time"
 )
 
 const mqttBroker = "mosquitto" //nolint:misspell // that is its name
@@ -15,12 +19,45 @@ const mqttBroker = "mosquitto" //nolint:misspell // that is its name
 const mosquittoConfig = "listener %d 127.0.0.1\nallow_anonymous true\nset_tcp_nodelay true\npersistence false\nlog_type error\nuser root\n"
 
 func startMosquitto(ctx context.Context, r *run) (*server, error) {
-	n, err := r.startPeer(ctx, mqttBroker, "mqtt.conf", mosquittoConfig)
-	return &server{nodes: n, speak: func() protocol { return mqtt{} }}, err
+	n, err := r.startPeer(ctx, mqttBroker, "mqtt.conf", mosquittoConfig+r.withTLS("certfile %s\nkeyfile %s\n"))
+	if err != nil {
+		return nil, err
+	}
+	s := &server{nodes: n, speak: func() protocol { return mqtt{retains: r.day} }, keepAlive: time.Minute}
+	if r.day {
+		if err := retainAll(address(n[0]).String(), r); err != nil {
+			return nil, errors.Join(err, s.stop())
+		}
+	}
+	return s, nil
+}
+
+// offline is a state that the ledger does not count.
+var offline = bytes.Repeat([]byte{'.'}, payloadSize)
+
+// retainAll gives every user a retained state, so that a login gets first states.
+func retainAll(broker string, r *run) error {
+	to, err := tls.Dial("tcp", broker, r.tls.client)
+	if err != nil {
+		return err
+	}
+	m, c := mqtt{retains: true}, &conn{user: r.users + 1}
+	m.open(c)
+	for user := range r.users + 1 {
+		m.publish(c, user, offline)
+	}
+	m.ping(c)
+	if _, err = to.Write(c.out); err == nil {
+		_, err = io.ReadFull(to, make([]byte, 6)) // the answers to the login and to the ping
+	}
+	return errors.Join(err, to.Close())
 }
 
 // mqtt is MQTT 3.1.1 at QoS 0.
-type mqtt struct{}
+type mqtt struct{ retains bool }
+
+// mqttRetained marks a publish that is to be retained, or that a new subscription gets because it was.
+const mqttRetained = 1
 
 // The first byte of each type of packet.
 const (
@@ -42,7 +79,11 @@ func (m mqtt) open(c *conn) {
 }
 
 func (m mqtt) publish(c *conn, user int, payload []byte) {
-	m.send(c, mqttPublish, append(mqttString(nil, topic(user)), payload...))
+	kind := byte(mqttPublish)
+	if m.retains {
+		kind |= mqttRetained
+	}
+	m.send(c, kind, append(mqttString(nil, topic(user)), payload...))
 }
 
 func (m mqtt) ping(c *conn) { m.send(c, mqttPing, nil) }
@@ -56,6 +97,8 @@ func (m mqtt) next(c *conn, in []byte) (int, error) {
 	switch body := in[1+n : end]; {
 	case in[0] == mqttPublish:
 		return end, c.receive(c.user, body, c.now)
+	case in[0] == mqttPublish|mqttRetained:
+		c.confirm(1)
 	case in[0] == mqttConnAck && body[1] == 0:
 		list := []byte{0, 1} // the packet identifier
 		for _, u := range c.watchedBy(c.user) {
@@ -64,6 +107,11 @@ func (m mqtt) next(c *conn, in []byte) (int, error) {
 		if c.confirm(1); c.unconfirmed > 0 {
 			m.send(c, mqttSubscribe, list)
 		}
+		if m.retains && c.user < c.users {
+			m.publish(c, c.user, offline)
+		}
+	case in[0] == mqttSubAck && m.retains:
+		// The first states confirm the watches.
 	case in[0] == mqttSubAck:
 		c.confirm(bytes.Count(body[2:], []byte{0}))
 	case in[0] == mqttPong:

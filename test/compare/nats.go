@@ -6,13 +6,15 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"time"
 )
 
 const natsServer = "nats-server"
 
 func startNATS(ctx context.Context, r *run) (*server, error) {
-	n, err := r.startPeer(ctx, natsServer, "nats.conf", "listen: \"127.0.0.1:%d\"\nauthorization { token: compare }\n")
-	return &server{nodes: n, speak: func() protocol { return nats{} }}, err
+	n, err := r.startPeer(ctx, natsServer, "nats.conf", "listen: \"127.0.0.1:%d\"\nauthorization { token: compare }\n"+
+		r.withTLS("tls { cert_file: %q, key_file: %q, handshake_first: true }\n"))
+	return &server{nodes: n, speak: func() protocol { return nats{} }, keepAlive: 2 * time.Minute}, err
 }
 
 // nats is core NATS, without JetStream.

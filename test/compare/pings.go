@@ -3,11 +3,9 @@
 package main
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"rollcall/client/connstate"
-	"rollcall/internal/clientrules"
 	"rollcall/internal/wheel"
 )
 
@@ -21,24 +19,9 @@ type pinger struct {
 	timer wheel.Timer // may fire early, because input does not move it
 }
 
-// startPings makes the connections ping until stop is called.
-func (c *client) startPings() (stop func()) {
-	random := rand.New(rand.NewPCG(3, 3))
-	for _, one := range c.conns {
-		if _, ok := one.protocol.(pinged); ok {
-			one.startPinger(c.now.Add(-time.Duration(random.Int64N(int64(clientrules.PingAfter)))))
-		}
-	}
-	return func() {
-		for _, one := range c.conns {
-			one.stopPinger()
-		}
-	}
-}
-
-// startPinger makes the connection ping, as if it had last been answered at the given time.
-func (c *conn) startPinger(heard time.Time) {
-	p := &pinger{conn: c, life: connstate.Pings{Heard: heard}}
+// startPinger makes the connection ping after a silence, as if it had last been answered at the given time.
+func (c *conn) startPinger(after time.Duration, heard time.Time) {
+	p := &pinger{conn: c, life: connstate.Pings{After: after, Heard: heard}}
 	p.life.Reply(heard)
 	p.timer.Target, c.pinger = p, p
 	c.timers.Schedule(&p.timer, p.life.PingAt())
@@ -65,7 +48,7 @@ func (p *pinger) hear(now time.Time) {
 func (p *pinger) Fire(_ *wheel.Timer, now time.Time) {
 	c, next := p.conn, p.life.PingAt()
 	if !now.Before(next) {
-		p.life.Pinged, next = now, now.Add(clientrules.PingAfter)
+		p.life.Pinged, next = now, now.Add(p.life.After)
 		c.protocol.(pinged).ping(c)
 		c.flush()
 	}

@@ -54,7 +54,7 @@ func (r *run) startNode(ctx context.Context, c target.Config, issuer *identity.I
 	}
 	s := &server{nodes: nodes, skips: !c.Floor}
 	s.speak = func() protocol {
-		return &native{users: users, tokens: tokens, acknowledges: !c.Floor, stored: r.storedLists}
+		return &native{users: users, tokens: tokens, acknowledges: !c.Floor, stored: r.storedLists, hasDevice: r.day}
 	}
 	if !c.Floor { // a socket may send only two frames a second, so the hot user publishes by HTTP
 		s.post = func(user int, payload []byte) (path, header, body string) {
@@ -79,6 +79,9 @@ func (r *run) startFleet(ctx context.Context, c target.Config, tenantID string) 
 		}
 		c.More = []string{"--secrets", secrets}
 	}
+	if r.tls != nil {
+		c.More = append(c.More, "--tls-cert", r.tls.file, "--tls-key", r.tls.key)
+	}
 	fleet, err := target.Start(ctx, c)
 	if err != nil {
 		return nil, err
@@ -93,6 +96,10 @@ type native struct {
 	tokens       []string
 	acknowledges bool
 	stored       bool // the node is not asked to leave the watch list unstored
+	hasDevice    bool // a login publishes the device
+
+	pingFrom    time.Time // zero unless the connection pings; the time of its first ping until that is sent
+	pingsByRule bool      // the first ping has been sent
 
 	conn    *conn
 	known   map[string]bool // contacts whose state has arrived during the login
@@ -109,7 +116,7 @@ func encode(c *conn, f *messages.ClientFrame) []byte {
 
 func (p *native) open(c *conn) {
 	p.conn, p.timer.Target, p.known = c, p, make(map[string]bool, contacts+1)
-	p.state = connstate.Conn{Session: &p.session, PingsOptional: true} // the connections ping only in some phases
+	p.state = connstate.Conn{Session: &p.session, PingsOptional: !p.hasDevice}
 	hello := &messages.Hello{Token: p.tokens[c.user], Endpoint: "compare", Device: "Desktop", LazyAcks: true, UnstoredList: !p.stored}
 	p.upgrade(c, "/v1/stream", socket.Subprotocol, encode(c, p.state.Hello(hello)))
 }
@@ -119,11 +126,35 @@ func (p *native) publish(c *conn, _ int, payload []byte) {
 	c.frame(wsBinary, encode(c, &messages.ClientFrame{Id: 2, Frame: &messages.ClientFrame_Publish{Publish: note}}))
 }
 
-func (p *native) ping(c *conn) { c.frame(wsBinary, encode(c, p.state.Ping(c.now))) }
+// keepAlive makes the connection ping as the Go SDK does, but first after the given time.
+func (p *native) keepAlive(quiet bool, after time.Duration) {
+	c := p.conn
+	if p.state.Quiet != quiet {
+		p.state.Quiet = quiet
+		p.ping(c.now)
+	}
+	if quiet {
+		after += quietFrom
+	}
+	p.pingFrom = c.now.Add(after)
+	p.pingsByRule = false
+	p.Fire(nil, c.now)
+}
+
+func (p *native) ping(now time.Time) { p.conn.frame(wsBinary, encode(p.conn, p.state.Ping(now))) }
+
+// pingDue returns when to ping, or false if a pong is awaited or the connection does not ping.
+func (p *native) pingDue() (time.Time, bool) {
+	if p.pingsByRule {
+		return p.state.PingDue()
+	}
+	return p.pingFrom, !p.pingFrom.IsZero()
+}
 
 func (p *native) next(c *conn, in []byte) (int, error) { return p.unframe(c, in, p.onMessage) }
 
 func (p *native) onMessage(c *conn, m []byte) error {
+	defer p.sendDue(c.now)
 	batch, isBatch, other, err := socket.Decode(m)
 	switch {
 	case err != nil:
@@ -133,6 +164,10 @@ func (p *native) onMessage(c *conn, m []byte) error {
 	case other.GetError() != nil:
 		return fmt.Errorf("got %v", other)
 	case p.state.Receive(other, c.now).Welcomed():
+		if p.hasDevice {
+			device := &messages.SourcePublish{Source: "client", Availability: "Available"}
+			c.frame(wsBinary, encode(c, &messages.ClientFrame{Id: 3, Frame: &messages.ClientFrame_Publish{Publish: device}}))
+		}
 		watch := new(messages.WatchRequest)
 		for _, u := range c.watchedBy(c.user) {
 			watch.Add = append(watch.Add, p.users[u].MRI)
@@ -146,7 +181,7 @@ func (p *native) onMessage(c *conn, m []byte) error {
 
 func (p *native) onBatch(c *conn, b socket.Batch) error {
 	fresh := p.session.Receiver.SizedBatch(b.Seq, len(b.Items), c.now)
-	p.acknowledge(c.now)
+	p.state.Hear(c.now)
 	switch {
 	case !fresh:
 		return nil
@@ -164,20 +199,27 @@ func (p *native) onFirstState(item socket.Item) {
 	}
 }
 
-func (p *native) acknowledge(now time.Time) {
-	due, owed := p.state.AckDue(now)
-	switch {
-	case !owed || !p.acknowledges:
-	case p.conn.pinger != nil && p.state.AcksInPings() && due.After(now):
-	case due.After(now):
-		p.conn.timers.Schedule(&p.timer, due)
-	default:
+// sendDue queues the ping and the acknowledgement that are due, and sets the timer for the next.
+func (p *native) sendDue(now time.Time) {
+	if at, pings := p.pingDue(); pings && !at.After(now) {
+		p.ping(now)
+		p.pingsByRule = true
+	}
+	if at, owed := p.state.AckDue(now); owed && p.acknowledges && !at.After(now) {
 		p.conn.frame(wsBinary, socket.AckFrame(nil, p.state.Ack(now)))
+	}
+
+	next, armed := p.pingDue()
+	if at, owed := p.state.AckDue(now); owed && p.acknowledges && (!armed || at.Before(next)) {
+		next, armed = at, true
+	}
+	if armed {
+		p.conn.timers.Schedule(&p.timer, next)
 	}
 }
 
 // Fire implements wheel.Target.
 func (p *native) Fire(_ *wheel.Timer, now time.Time) {
-	p.acknowledge(now)
+	p.sendDue(now)
 	p.conn.flush()
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rollcall/client/connstate"
+	"rollcall/internal/clientrules"
 	"rollcall/load/socket"
 	"rollcall/load/target"
 	"rollcall/messages"
@@ -96,7 +97,7 @@ func (p *nativeVisitor) onMessage(c *conn, m []byte) error {
 			p.send(c, &messages.ClientFrame{Id: publishID, Frame: &messages.ClientFrame_Publish{Publish: device}})
 		}
 		p.sendTyping(c)
-		c.startPinger(c.now)
+		c.startPinger(clientrules.PingAfter, c.now)
 	case f.GetDone() != nil:
 		if c.pinger.life.Reply(c.now); f.Id == publishID {
 			c.confirm(1)

@@ -21,11 +21,7 @@ type load struct {
 	rate     float64
 	inFlight int
 	hot      bool
-	day      bool // everybody changes twelve times an hour, and the clients ping
 }
-
-// dayLength is how many times longer than the others the day is measured. Its clients act only every few seconds.
-const dayLength = 5
 
 // run is the measurement of one system in one round.
 type run struct {
@@ -34,6 +30,7 @@ type run struct {
 	cpus    cpus
 	log     io.Writer
 	dir     string
+	tls     *certificate // nil without TLS
 	server  *server
 	client  *client
 	crowd   *crowd // nil except with -rooms
@@ -69,6 +66,11 @@ func (r *run) withServer(ctx context.Context, do func(context.Context) error) (e
 	}
 	defer func() { err = errors.Join(err, scratch.Close(false)) }()
 	r.dir = scratch.Dir
+	if r.day {
+		if r.tls, err = newCertificate(r.dir); err != nil {
+			return err
+		}
+	}
 	if r.server, err = r.system.start(ctx, r); err != nil {
 		return err
 	}
@@ -77,6 +79,10 @@ func (r *run) withServer(ctx context.Context, do func(context.Context) error) (e
 		return err
 	}
 	defer r.client.close()
+	r.client.naps = r.unpinned
+	if r.tls != nil {
+		r.client.secure = r.tls.client
+	}
 	return do(ctx)
 }
 
@@ -89,12 +95,15 @@ func (r *run) during(ctx context.Context, d time.Duration, step func()) error {
 	})
 }
 
+// idleTime is how long a server rests after its start, and how long it is then watched.
+const idleTime = 2500 * time.Millisecond
+
 func (r *run) connect(ctx context.Context) error {
-	if err := r.during(ctx, r.duration/2, func() {}); err != nil {
+	if err := r.during(ctx, idleTime, func() {}); err != nil {
 		return err
 	}
 	idle, wakeUps := time.Now(), r.server.wakeUps()
-	if err := r.during(ctx, r.duration/2, func() {}); err != nil {
+	if err := r.during(ctx, idleTime, func() {}); err != nil {
 		return err
 	}
 	r.figures["idle"] = (r.server.wakeUps() - wakeUps) / time.Since(idle).Seconds()
@@ -142,24 +151,22 @@ func (r *run) measure(ctx context.Context, l load) error {
 	if err != nil {
 		return err
 	}
-	duration := r.duration
-	if l.day {
-		l.rate, duration = float64(r.users)*12/3600, dayLength*duration
-		defer c.startPings()()
-	}
 	publish, err := r.publisher(ctx, l)
 	if err != nil {
 		return err
 	}
-	if err := r.during(ctx, duration/2, publish); err != nil {
+	if err := r.during(ctx, r.duration/2, publish); err != nil {
 		return err
 	}
 	c.latencies.Tick(c.now)
-	from := r.read()
-	if err := r.during(ctx, duration, publish); err != nil {
+	from, woken := r.read(), r.server.wakeUps()
+	if err := r.during(ctx, r.duration, publish); err != nil {
 		return err
 	}
-	to, latency := r.read(), c.latencies.Tick(c.now).Quant[measure.Received.String()]
+	to, latencies := r.read(), c.latencies.Tick(c.now).Quant
+	latency := latencies[measure.Received.String()]
+	f[l.name+".everywhere"] = latencies[everywhere.String()].P50 / 1e6
+	f[l.name+".switches"] = (r.server.wakeUps() - woken) * contacts / float64(max(to.delivered-from.delivered, 1))
 	if err := c.until(ctx, func() bool { return c.inFlight == 0 }); err != nil {
 		return err
 	}
@@ -169,12 +176,10 @@ func (r *run) measure(ctx context.Context, l load) error {
 	f[l.name+".cpu"], f[l.name+".p50"], f[l.name+".p99"] = float64(each)/float64(gauge), latency.P50/1e6, latency.P99/1e6
 	f[l.name+".rate"], f[l.name+".received"] = float64(delivered)/seconds/1000, float64(to.received-from.received)/seconds/1000
 	f[l.name+".micros"], f[l.name+".memory"] = each.Seconds()*1e6, to.memory/(1<<20)
-	f[l.name+".person"] = (to.cpu - from.cpu).Seconds() * 1e6 / seconds / float64(r.users)
-	f[l.name+".resident"] = (to.memory - r.empty) / 1024 / float64(r.users)
 	f[l.name+".skipped"] = float64(c.delivered - c.received)
 	f["others"] = max(f["others"], (to.others-from.others)/seconds)
-	r.say(l.name, "%6.0f k/s  %s of CPU each = %.2f gauges of %s  server %.0f %% busy  p50 %.1f ms  p99 %.1f ms",
-		f[l.name+".rate"], each, f[l.name+".cpu"], gauge, 100*(to.cpu-from.cpu).Seconds()/seconds, latency.P50/1e6, latency.P99/1e6)
+	r.say(l.name, "%6.0f k/s  %s of CPU each = %.2f gauges of %s  server %.0f %% busy  p50 %.1f ms  p99 %.1f ms  %.0f wake-ups a publish",
+		f[l.name+".rate"], each, f[l.name+".cpu"], gauge, 100*(to.cpu-from.cpu).Seconds()/seconds, latency.P50/1e6, latency.P99/1e6, f[l.name+".switches"])
 	return err
 }
 

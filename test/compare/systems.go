@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,20 +40,23 @@ type comparison struct {
 
 // singleServers compares one node with servers that store nothing.
 func (o *options) singleServers() comparison {
-	others := []system{
-		{name: "floor", start: nodeOf(target.Config{Command: []string{o.node, "loadtest"}, Floor: true})},
-		{name: mqttBroker, start: startMosquitto, version: []string{mqttBroker, "-h"}},
-		{name: "NATS", start: startNATS, version: []string{natsServer, "-v"}},
-		{name: "Centrifugo", start: startCentrifugo, version: []string{"centrifugo", "version"}},
-	}
+	floor := system{name: "floor", start: nodeOf(target.Config{Command: []string{o.node, "loadtest"}, Floor: true})}
 	return comparison{
 		part: "compare", users: 5000, duration: 4 * time.Second,
-		systems: append(others, o.builds(1)...),
+		systems: slices.Concat([]system{floor}, singlePeers(), o.builds(1)),
 		plays: []play{inTurn(
-			load{name: "day", day: true}, load{name: "steady", rate: 200}, load{name: "busy", inFlight: 64},
+			load{name: "steady", rate: 200}, load{name: "busy", inFlight: 64},
 			load{name: "overload", inFlight: 1024}, load{name: "hot", inFlight: 8, hot: true},
 		)},
 		table: results.table,
+	}
+}
+
+func singlePeers() []system {
+	return []system{
+		{name: mqttBroker, start: startMosquitto, version: []string{mqttBroker, "-h"}},
+		{name: "NATS", start: startNATS, version: []string{natsServer, "-v"}},
+		{name: "Centrifugo", start: startCentrifugo, version: []string{"centrifugo", "version"}},
 	}
 }
 
@@ -80,13 +84,14 @@ func (s *system) title() string {
 
 // server is a running system.
 type server struct {
-	nodes    []*target.Node
-	keys     *identity.KeyServer
-	speak    func() protocol
-	visit    func(*member) visitor // replaces speak with -rooms
-	post     poster                // publishes for the hot user; if nil, that user's own connection does
-	postsAll bool                  // if true, all users publish through post, not just the hot one
-	skips    bool                  // the server may skip a state that a newer one has replaced
+	nodes     []*target.Node
+	keys      *identity.KeyServer
+	speak     func() protocol
+	visit     func(*member) visitor // replaces speak with -rooms
+	post      poster                // publishes for the hot user; if nil, that user's own connection does
+	postsAll  bool                  // if true, all users publish through post, not just the hot one
+	skips     bool                  // the server may skip a state that a newer one has replaced
+	keepAlive time.Duration         // the interval at which a peer's clients ping by default; 0 if only the server does
 }
 
 func (s *server) stop() (err error) {
@@ -135,7 +140,15 @@ func (s *server) ports() (all []int) {
 }
 
 func address(n *target.Node) netip.AddrPort {
-	return netip.MustParseAddrPort(strings.TrimPrefix(n.URL, "http://"))
+	return netip.MustParseAddrPort(n.URL[strings.LastIndexByte(n.URL, '/')+1:])
+}
+
+// withTLS returns a part of a peer's configuration if the run has TLS. Its two %s stand for the certificate and the key.
+func (r *run) withTLS(format string) string {
+	if r.tls == nil {
+		return ""
+	}
+	return fmt.Sprintf(format, r.tls.file, r.tls.key)
 }
 
 // startPeer runs a program with a configuration file, in whose text %d stands for the port.

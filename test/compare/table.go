@@ -18,9 +18,18 @@ type row struct {
 	more                  bool // a higher value is better
 }
 
+var dayRows = []row{
+	{"quiet.person", "four of five do not look: CPU per person", "%.1f µs/s", false},
+	{"defaults.person", "the same, each server with its own default pings", "%.1f µs/s", false},
+	{"looking.person", "everybody looks: CPU per person", "%.1f µs/s", false},
+	{"quiet.p50", "from a publish to a watcher who looks, p50", "%.1f ms", false},
+	{"quiet.p99", "the same, p99", "%.1f ms", false},
+	{"quiet.resident", "resident memory per connection", "%.1f KiB", false},
+	{"connect.cpu", "CPU per login", "%.2f ms", false},
+	{"idle", "wake-ups without clients", "%.0f/s", false},
+}
+
 var rows = []row{
-	{"day.person", "twelve changes an hour, with pings: CPU per connected person", "%.1f µs/s", false},
-	{"day.resident", "resident memory per connection then", "%.1f KiB", false},
 	{"steady.p50", "200 publishes/s: from a publish to a watcher, p50", "%.1f ms", false},
 	{"steady.p99", "the same, p99", "%.1f ms", false},
 	{"steady.micros", "CPU per delivery: 200 publishes/s", "%.1f µs", false},
@@ -28,6 +37,7 @@ var rows = []row{
 	{"overload.micros", "the same, 1,024 in flight", "%.1f µs", false},
 	{"hot.received", "one user whom all watch, 8 publishes in flight: deliveries/s", "%.0f k", true},
 	{"hot.rate", "the same, also counting states that a newer one replaced", "%.0f k", true},
+	{"hot.everywhere", "until all have a state, or a newer one, p50", "%.0f ms", false},
 	{"connect", "logins/s, each with 51 watches", "%.0f", true},
 	{"connect.cpu", "CPU per login", "%.2f ms", false},
 	{"memory", "resident memory per connection, 2 s after the logins", "%.1f KiB", false},
@@ -92,6 +102,11 @@ func (r results) highest(figure string) (v float64) {
 // table renders a table that compares Rollcall with the best other server in each row.
 func (r results) table(systems []system) string {
 	return r.markdown(systems, rows, r.cells, "times the best peer")
+}
+
+// dayTable is like table, for the working day.
+func (r results) dayTable(systems []system) string {
+	return r.markdown(systems, dayRows, r.cells, "one node, times the best peer")
 }
 
 // clusterTable renders a table that compares Rollcall with every other server.
