@@ -1,5 +1,6 @@
 import { followInput, followLife } from './activity.js';
 import { Api, type ApiOptions } from './api.js';
+import { Attention, type WatchOptions } from './attention.js';
 import { notify } from './callbacks.js';
 import { Clock } from './clock.js';
 import { withStale, type WatchedPresence } from './stale.js';
@@ -86,6 +87,7 @@ export class Client extends Raw {
   #tabs?: Tabs;
   #signingOut?: true;
   #asleep = false;
+  #attention = new Attention(pageIsHidden(), () => this.#tellHidden());
   #heardHub = false;
   #tokenDue: boolean | string = false; // set by `tokenChanged`; then the token, until the hub has confirmed it
   #state: State = { status: 'connecting' };
@@ -126,7 +128,7 @@ export class Client extends Raw {
         sleep: () => this.sleep(),
         wake: () => this.wake(),
         check: () => this.retry(),
-        visibility: () => this.#tellHidden(),
+        visibility: () => this.#attention.setHidden(pageIsHidden()),
         offline: () => this.#tabs?.send({ do: 'offline' }),
         hide: () => this.#leave(true),
         show: () => void this.#join(),
@@ -144,9 +146,19 @@ export class Client extends Raw {
   /**
    * Calls `changed` with each user's presence and then with updates. Returns a function that ends the watch.
    * `undefined` and `null` are ignored. A malformed user throws `bad_id`; in a list it is skipped and reported as an
-   * `error` event.
+   * `error` event. Unless the watch is `quiet`, updates arrive at once also while nobody looks.
    */
-  watch(users: MaybeUser | readonly MaybeUser[], changed: (presence: WatchedPresence) => void): () => void {
+  watch(users: MaybeUser | readonly MaybeUser[], changed: (presence: WatchedPresence) => void, options?: WatchOptions): () => void {
+    const end = this.#watch(users, changed);
+    const watchesSomebody = [users].flat().some((user) => parseUser(user));
+    if (watchesSomebody) this.#attention.add(end, options);
+    return () => {
+      end();
+      this.#attention.remove(end);
+    };
+  }
+
+  #watch(users: MaybeUser | readonly MaybeUser[], changed: (presence: WatchedPresence) => void): () => void {
     const given = typeof users === 'string' ? [spelled(users)] : [users].flat().filter((user) => user !== undefined && user !== null);
     const parsed = given.map((user) => parseUser(user));
     const malformed = given.filter((_, i) => !parsed[i]);
@@ -233,6 +245,15 @@ export class Client extends Raw {
     this.#tabs?.wake();
   }
 
+  /**
+   * Reports whether nobody looks at this program. In pages this is automatic. A hidden client goes quiet, unless it has a
+   * watch or a `presence` listener without the option `quiet`.
+   */
+  setHidden(hidden: boolean): void {
+    this.#attention.setHidden(hidden);
+    this.#attention.allowQuiet();
+  }
+
   /** Tries to reconnect now instead of waiting for the next attempt. */
   retry(): void {
     if (this.#tabs) this.#tabs.send({ do: 'check' });
@@ -243,10 +264,16 @@ export class Client extends Raw {
    * Adds a listener and returns a function that removes it. The events are `state`, `error` (an error that belongs to
    * no request), `presence` (of any watched user) and `stale` (the `stale` flag has changed for some users). With
    * `changeNotices`, `changed` names what to read again; each new connection counts as a change of everything.
+   * A listener of `presence` takes the options of a watch. The other events never wait.
    */
-  on<E extends keyof Events>(event: E, listener: (event: Events[E]) => void): () => void {
+  on<E extends keyof Events>(event: E, listener: (event: Events[E]) => void, options?: WatchOptions): () => void {
+    const getsUpdates = event === 'presence' || event === 'group';
     this.#listeners[event].add(listener);
-    return () => void this.#listeners[event].delete(listener);
+    if (getsUpdates) this.#attention.add(listener, options);
+    return () => {
+      this.#listeners[event].delete(listener);
+      if (getsUpdates) this.#attention.remove(listener);
+    };
   }
 
   /** Ends the user's session in all tabs immediately, and closes the client. */
@@ -425,7 +452,8 @@ export class Client extends Raw {
   }
 
   #tellHidden(): void {
-    if (inPage) this.#tabs?.send({ do: 'hidden', hidden: document.visibilityState === 'hidden' });
+    const { hidden, quiet } = this.#attention;
+    this.#tabs?.send({ do: 'hidden', hidden, quiet });
   }
 
   #want(add: string[], remove: string[] = []): void {
@@ -515,7 +543,7 @@ export class Client extends Raw {
     const lasting = state.status === 'ended' || !this.#welcomed || (state.status === 'waiting' && tokenTrouble(this.#state.error));
     this.#state = state;
     const watchesSelf = state.status === 'connected' && !this.#welcomed && this.#o.changeNotices && isId(state.user!); // an application has no account
-    if (watchesSelf) this.watch(state.user, () => {});
+    if (watchesSelf) this.#watch(state.user, () => {});
     this.#welcomed ||= state.status === 'connected';
     if (state.status === 'connected') this.#servers.use(state.server!);
     if (state.status === 'connected') this.#want(this.#ids.online(state.tenant ?? this.#tokens.claims.tid));
@@ -571,3 +599,5 @@ async function identify(http: Http, token: string): Promise<string | undefined> 
 }
 
 const inPage = typeof document === 'object' && typeof window === 'object';
+
+const pageIsHidden = () => inPage && document.visibilityState === 'hidden';

@@ -1,5 +1,6 @@
 // What the elements and hooks show while a watched presence is not up to date.
 
+import type { WatchOptions } from './attention.js';
 import type { Client } from './client.js';
 import type { Presence } from './protocol.js';
 import type { WatchedPresence } from './stale.js';
@@ -21,11 +22,11 @@ export function current(client: Client | undefined, user: User | null | undefine
 }
 
 /** Watches users and calls `changed` whenever `current` may have a new result for one of them. Returns a function that ends the watch. */
-export function watchCurrent(client: Client, users: readonly (User | null | undefined)[], changed: () => void): () => void {
+export function watchCurrent(client: Client, users: readonly (User | null | undefined)[], changed: () => void, options?: WatchOptions): () => void {
   let { status } = client.state;
   const listener = () => changed(); // a new wrapper, because `on` registers each function only once
   const ends = [
-    client.watch(users, listener),
+    client.watch(users, listener, options),
     client.on('stale', listener),
     client.on('state', (state) => {
       if (state.status === status) return;

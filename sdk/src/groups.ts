@@ -2,7 +2,7 @@
 // members. A watch belongs to one connection, so this module sends it again on every new one.
 
 import { notify } from './callbacks.js';
-import { PresenceError, type Client } from './index.js';
+import { PresenceError, type Client, type WatchOptions } from './index.js';
 import type { Availability, GroupFrame, GroupMember, GroupWindow, LocationType } from './protocol.js';
 import { Raw } from './raw.js';
 
@@ -43,9 +43,9 @@ export interface GroupWatch {
   close(): void;
 }
 
-/** Watches a group, and calls `changed` with each new view of it. */
-export function watchGroup(client: Client, group: string, window: GroupWindow, changed: (view: GroupView) => void): GroupWatch {
-  return new Watch(client, group, window, changed);
+/** Watches a group, and calls `changed` with each new view of it. Unless the watch is `quiet`, that is prompt also while nobody looks. */
+export function watchGroup(client: Client, group: string, window: GroupWindow, changed: (view: GroupView) => void, options?: WatchOptions): GroupWatch {
+  return new Watch(client, group, window, changed, options);
 }
 
 // The first and the longest wait, in ms, before a group that was not found is asked for again.
@@ -74,7 +74,7 @@ class Watch extends Raw implements GroupWatch {
   #misses = 0; // how often the group was not found
   #retry?: ReturnType<typeof setTimeout>;
 
-  constructor(client: Client, group: string, window: GroupWindow, changed: (view: GroupView) => void) {
+  constructor(client: Client, group: string, window: GroupWindow, changed: (view: GroupView) => void, options?: WatchOptions) {
     super();
     this.#client = client;
     this.#group = group;
@@ -82,7 +82,7 @@ class Watch extends Raw implements GroupWatch {
     this.#changed = changed;
     this.#connected = client.state.status === 'connected';
     this.#ends = [
-      client.on('group', (frame) => (frame ? frame.watch === this.#name && this.#receive(frame) : this.#interrupt())),
+      client.on('group', (frame) => (frame ? frame.watch === this.#name && this.#receive(frame) : this.#interrupt()), options),
       client.on('state', ({ status }) => {
         if (this.#connected === (status === 'connected')) return;
         this.#connected = !this.#connected;

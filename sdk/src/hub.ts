@@ -10,10 +10,13 @@ import { RoomShare, type RoomNews, type Wish } from './roomshare.js';
 import type { Servers } from './servers.js';
 import type { State } from './state.js';
 import { Stream } from './stream.js';
+import { Timers } from './timers.js';
 import type { Tokens } from './tokens.js';
 
 const ROOM = 1_000; // users that one endpoint may watch, unless the tenant allows fewer
 const MOST = 6; // maximum endpoints that the hub uses; a user may have 20 in total
+const QUIET_AFTER = 5_000; // ms until the connection goes quiet, since people often come back to a tab at once
+const SUSPENDED_AFTER = 150_000; // ms of silence after which a tab does not run; a hidden one pings at least once a minute
 
 /** A message from a tab to the hub. */
 export type Command = { tab: string } & (
@@ -24,7 +27,7 @@ export type Command = { tab: string } & (
   | { do: 'rooms'; wishes: Wish[]; unseen: string[] }
   | { do: 'used' }
   | { do: 'awake'; awake: boolean }
-  | { do: 'hidden'; hidden: boolean }
+  | { do: 'hidden'; hidden: boolean; quiet: boolean }
   | { do: 'check' | 'offline' | 'ping' }
   | { do: 'signOut'; id: number }
 );
@@ -69,7 +72,10 @@ export interface HubOptions {
 interface Tab {
   users: Set<string>;
   awake: boolean;
+  heardAt: number;
   hidden?: boolean;
+  /** Its updates may wait. */
+  quiet?: boolean;
   greeted?: boolean;
 }
 
@@ -87,7 +93,8 @@ export class Hub {
     tell: (news, tab) => this.#tell({ tell: 'room', tab, news }),
     listens: () => !!this.#o.absent && !this.#memory.device,
   });
-  #timer?: ReturnType<typeof setTimeout>;
+  #quiet = false;
+  #timers = new Timers<'place' | 'quiet'>();
 
   constructor(options: HubOptions, memory: Memory, tell: (news: News) => void) {
     this.#o = options;
@@ -111,7 +118,8 @@ export class Hub {
 
   take(command: Command): void {
     const { tab } = command;
-    const of: Tab = this.#tabs.get(tab) ?? { users: new Set(), awake: true };
+    const of: Tab = this.#tabs.get(tab) ?? { users: new Set(), awake: true, heardAt: 0 };
+    of.heardAt = Date.now();
     this.#tabs.set(tab, of);
     switch (command.do) {
       case 'want':
@@ -140,7 +148,8 @@ export class Hub {
         break;
       case 'hidden':
         of.hidden = command.hidden;
-        this.#streams.forEach(({ stream }) => stream.planCheck());
+        of.quiet = command.quiet;
+        this.#streams.forEach(({ stream }) => stream.attentionChanged());
         break;
       case 'check':
         this.#streams.forEach(({ stream }) => stream.check());
@@ -151,6 +160,7 @@ export class Hub {
       case 'signOut':
         this.#answer(tab, command.id, Promise.all(this.#streams.map(({ stream }) => stream.signOut())).then(() => undefined));
     }
+    this.#planQuiet();
   }
 
   /** Removes a closed tab and its watches. */
@@ -160,14 +170,34 @@ export class Hub {
     this.#drop(users);
     this.#rooms.gone(tab);
     this.#groups.of(tab).forEach((watch) => this.#group(tab, { type: 'unwatchGroup', watch }).catch(() => {}));
+    this.#planQuiet();
   }
 
   /** Closes the connections and stops messaging the tabs. The device stays present for the tenant's grace period. */
   stop(navigates = false): void {
     this.#tell = () => {};
-    clearTimeout(this.#timer);
+    this.#timers.clearAll();
     this.#rooms.stop();
     this.#streams.forEach(({ stream }) => stream.stop(undefined, navigates));
+  }
+
+  // The connection is quiet if a tab asks for that, and no other tab that runs needs it prompt.
+  #planQuiet(): void {
+    const tabs = [...this.#tabs.values()];
+    const runs = ({ awake, heardAt }: Tab) => awake && Date.now() - heardAt < SUSPENDED_AFTER;
+    const mayWait = tabs.some((tab) => tab.quiet) && tabs.every((tab) => tab.quiet || !runs(tab));
+    if (!mayWait) {
+      this.#timers.clear('quiet');
+      this.#setQuiet(false);
+    } else if (!this.#quiet && !this.#timers.has('quiet')) {
+      this.#timers.after('quiet', QUIET_AFTER, () => this.#setQuiet(true));
+    }
+  }
+
+  #setQuiet(quiet: boolean): void {
+    if (quiet === this.#quiet) return;
+    this.#quiet = quiet;
+    this.#streams.forEach(({ stream }) => stream.attentionChanged());
   }
 
   // Every tab takes the token, for its own requests and for the time when it leads.
@@ -264,6 +294,7 @@ export class Hub {
       changeNotices: i ? undefined : options.changeNotices,
       idle: () => Math.max(0, Date.now() - this.#memory.usedAt),
       unseen: () => options.device === 'Mobile' || [...this.#tabs.values()].every(({ hidden }) => hidden),
+      quiet: () => this.#quiet,
       on: {
         state: (state) => {
           if (state.status !== 'connected') this.#markStale();
@@ -330,8 +361,7 @@ export class Hub {
     this.#markStale();
     this.#error(err.toJSON());
     if (!err.retryAfterMs) return;
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#place(this.#wanted()), err.retryAfterMs);
+    this.#timers.after('place', err.retryAfterMs, () => this.#place(this.#wanted()));
   }
 
   #error(error: Failure): void {

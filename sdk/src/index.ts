@@ -1,4 +1,5 @@
 export { Api, type ApiOptions, type FeedChange, type FollowRoomsOptions, type RoomEvent, type Settings, type UserId } from './api.js';
+export type { WatchOptions } from './attention.js';
 export { Client, connect, type ClientOptions } from './client.js';
 export type { WatchedPresence } from './stale.js';
 export { PresenceError } from './errors.js';

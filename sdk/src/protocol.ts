@@ -251,7 +251,7 @@ export type ClientFrame =
   | { type: 'ack'; seq: number }
   | { type: 'activity'; id?: number; active: boolean; asleep?: boolean }
   | { type: 'token'; id?: number; token: string }
-  | { type: 'ping'; seq?: number }
+  | { type: 'ping'; seq?: number; quiet?: boolean }
   | { type: 'bye'; id?: number; sentAt?: number };
 
 // Frames sent by a node. `time` is the cluster's time in Unix microseconds.
@@ -314,7 +314,7 @@ export type Notice =
  */
 export type Changed = 'directory' | 'account';
 
-export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number; time?: number } & Failure) | Notice | GroupFrame | RoomFrame | { type: 'changed'; kinds: Changed[] } | { type: 'pong' };
+export type ServerFrame = Welcome | Batch | Done | ({ type: 'error'; id?: number; time?: number } & Failure) | Notice | GroupFrame | RoomFrame | { type: 'changed'; kinds: Changed[] } | { type: 'pong'; pingAfterMs?: number };
 
 /** The error codes that a node returns. docs/limits.md explains them. */
 export const nodeErrors = [

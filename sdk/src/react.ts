@@ -4,7 +4,7 @@ import { createContext, createElement, useCallback, useContext, useEffect, useIn
 import type { DetailedHTMLProps, HTMLAttributes } from 'react';
 import { current, watchCurrent } from './current.js';
 import type { Person, PresenceBadge, PresenceList, PresencePicker, PresenceRoom, Shown } from './elements/index.js';
-import { connect, type Client, type ClientOptions, type PresenceError, type State, type User, type WatchedPresence } from './index.js';
+import { connect, type Client, type ClientOptions, type PresenceError, type State, type User, type WatchedPresence, type WatchOptions } from './index.js';
 import { enterRoom, type Room, type RoomOptions, type RoomView } from './rooms.js';
 import type { TokenRequest } from './tokens.js';
 
@@ -98,11 +98,12 @@ export function usePresenceClient(): Client | undefined {
 
 /**
  * A user's presence, watched while the component is mounted. It is undefined until it is known, and for a missing or malformed
- * user. While it cannot be kept up to date it is `PresenceUnknown`, with `stale` and `lastKnown`.
+ * user. While it cannot be kept up to date it is `PresenceUnknown`, with `stale` and `lastKnown`. In a hidden page its
+ * updates may wait; pass `quiet: false` if the component acts on them, or shows them in the tab's title.
  */
-export function usePresence(user: User | null | undefined): WatchedPresence | undefined {
+export function usePresence(user: User | null | undefined, { quiet = true }: WatchOptions = {}): WatchedPresence | undefined {
   const { client } = useProvided();
-  const watch = useCallback((changed: () => void) => (client ? watchCurrent(client, [user], changed) : () => {}), [client, user]);
+  const watch = useCallback((changed: () => void) => (client ? watchCurrent(client, [user], changed, { quiet }) : () => {}), [client, user, quiet]);
   return useSyncExternalStore(watch, () => current(client, user), () => undefined);
 }
 

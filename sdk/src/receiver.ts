@@ -35,13 +35,15 @@ export class Receiver {
 
   /**
    * Returns the ms until an acknowledgement is due, or undefined if none is owed or the first batch is still missing.
+   * A client that `rests` from pinging acknowledges each batch at once.
    */
-  due(now: number): number | undefined {
+  due(now: number, rests = false): number | undefined {
     if (!this.#owed || !this.seq) return undefined;
     const { batches, size, latest } = this.lazy ? LAZY : PROMPT;
     this.#owedSince ??= now;
     const unhurried = this.inPings ? this.#owedSince + IN_PINGS : this.#acknowledged + latest;
-    return Math.max(0, (this.#owed >= batches || this.#size >= size ? this.#acknowledged + ACK_SOONEST : unhurried) - now);
+    const urgent = rests || this.#owed >= batches || this.#size >= size;
+    return Math.max(0, (urgent ? this.#acknowledged + ACK_SOONEST : unhurried) - now);
   }
 
   ack(now: number): number {

@@ -34,6 +34,10 @@ const WRITES = ['publish', 'watch', 'unwatch', 'bye']; // frames that carry the 
 const REPLIES = ['welcome', 'done', 'error', 'pong']; // frames that prove that the node receives the client's frames
 const TENANT = /\/([^/]+)\/[^/]+\/[^/]+\/$/; // extracts the tenant from an endpoint's URL
 
+// In a hidden page Chromium runs a timer only once a minute if it is the fifth in a chain of timers. So each frame of the
+// node sets `watchdog`, which begins a new chain, and calls from outside, which may come from any timer, set only `recheck`.
+type LifeTimer = 'watchdog' | 'recheck';
+
 export interface StreamOptions {
   servers: Servers;
   tokens: Tokens;
@@ -50,6 +54,8 @@ export interface StreamOptions {
   idle: () => number;
   /** Reports whether nobody is looking at this client, so that it may take longer to notice a hung node. */
   unseen: () => boolean;
+  /** Reports whether the node may hold this client's updates. */
+  quiet: () => boolean;
   on: {
     state(state: State): void;
     items(items: Presence[]): void;
@@ -78,7 +84,7 @@ export class Stream {
   #probe = new Probe();
   #receiver = new Receiver();
   #requests = new Requests();
-  #timers = new Timers<'answer' | 'ping' | 'pump' | 'renew' | 'retry'>();
+  #timers = new Timers<'answer' | 'pump' | 'renew' | 'retry' | LifeTimer>();
   #session = '';
   #deviceDue = false;
   #asleep = false;
@@ -162,15 +168,17 @@ export class Stream {
     this.#pump();
   }
 
-  /** Sets the timer for the next ping. Call it when the result of the option `unseen` may have changed. */
-  planCheck(): void {
-    if (this.#liveness.heard) this.#timers.after('ping', this.#liveness.due(this.#o.unseen()) - Date.now(), () => this.#checkLife());
+  /** Call this when the result of the option `unseen` or `quiet` may have changed. */
+  attentionChanged(): void {
+    if (this.state.status !== 'connected') return;
+    this.#tellQuiet();
+    this.#planCheck('recheck');
   }
 
   /** Reconnects or checks the connection now, for example after the network has returned or the machine has slept. */
   check(): void {
     if (this.state.status === 'waiting') void this.#open();
-    else if (this.state.status === 'connected') this.#checkLife();
+    else if (this.state.status === 'connected') this.#checkLife('recheck');
     else this.#checked = true;
   }
 
@@ -269,12 +277,13 @@ export class Stream {
     this.#receiver.lazy = lazyAcks;
     this.#receiver.inPings = lazyAcks && !!pingAfterMs;
     this.#liveness.announced = welcome;
-    this.planCheck();
     this.#requests.connected(watchRate, maxRooms);
     if (!resumed) {
       this.#receiver.restart();
       this.watching.restart();
     }
+    this.#tellQuiet(); // before the device's publish, so that the node stores both in one write
+    this.#planCheck('watchdog');
     this.#deviceDue ||= !resumed || this.#toldAsleep || now - this.lostAt > GRACE || this.#o.idle() < now - this.lostAt;
     this.#planRenewal();
     const tenant = TENANT.exec(url)?.[1];
@@ -288,14 +297,20 @@ export class Stream {
     this.#send({ type: 'activity', active: false, ...(asleep && { asleep }) });
   }
 
+  #tellQuiet(): void {
+    if (this.#o.quiet() !== this.#liveness.saidQuiet) this.#ping();
+  }
+
   // Receiving.
 
   #receive(text: string): void {
     const frame = JSON.parse(text) as ServerFrame;
     this.#liveness.hear(REPLIES.includes(frame.type));
+    if (frame.type === 'pong') this.#liveness.pong(frame.pingAfterMs);
     this.#timers.clear('answer');
+    this.#timers.clear('recheck');
     this.#refusal = undefined;
-    this.planCheck();
+    this.#planCheck('watchdog');
     const timed = 'time' in frame && this.#o.clock.observe(frame.time);
     switch (frame.type) { // unknown types come from a newer node and may be ignored
       case 'welcome':
@@ -350,7 +365,7 @@ export class Stream {
   #pump(): void {
     if (this.state.status !== 'connected') return;
     const now = Date.now();
-    const due = this.#receiver.due(now) ?? Infinity;
+    const due = this.#receiver.due(now, this.#liveness.rests) ?? Infinity;
     if (due <= 0) {
       this.#send({ type: 'ack', seq: this.#receiver.ack(now) });
       return this.#pump();
@@ -407,17 +422,27 @@ export class Stream {
   }
 
   // Pings the node when needed, since browsers expose neither the node's pings nor the loss of a peer.
-  #checkLife(): void {
+  #checkLife(timer: LifeTimer): void {
     const now = Date.now();
     const life = this.#liveness;
     if (now - life.heard > GONE) return this.#drop(0);
     if (now >= life.due(this.#o.unseen())) {
       if (life.pinged !== undefined) return this.#drop();
-      life.pinged = now;
-      const acknowledges = this.#receiver.inPings && this.#receiver.due(now) !== undefined;
-      this.#send({ type: 'ping', seq: acknowledges ? this.#receiver.ack(now) : undefined });
+      this.#ping();
     }
-    this.planCheck();
+    this.#planCheck(timer);
+  }
+
+  #planCheck(timer: LifeTimer): void {
+    this.#timers.after(timer, this.#liveness.due(this.#o.unseen()) - Date.now(), () => this.#checkLife(timer));
+  }
+
+  #ping(): void {
+    const now = Date.now();
+    const quiet = this.#o.quiet();
+    const acknowledges = this.#receiver.inPings && this.#receiver.due(now) !== undefined;
+    this.#liveness.ping(quiet);
+    this.#send({ type: 'ping', seq: acknowledges ? this.#receiver.ack(now) : undefined, quiet: quiet || undefined });
   }
 
   #expect(): void {

@@ -15,8 +15,8 @@ import { PresenceProvider, useConnection, usePresence, usePresenceClient } from 
 const server = new URLSearchParams(location.search).get('node');
 const tokenOf = (user) => async () => (await (await fetch(server + '/dev/token?user=' + user)).json()).access_token;
 
-function Colleague({ user }) {
-  const presence = usePresence(user);
+function Colleague({ user, watch }) {
+  const presence = usePresence(user, watch);
   return <li>{presence ? [presence.activity, presence.lastKnown?.activity].join(' ').trim() : 'none'}</li>;
 }
 function Connection() {
@@ -25,11 +25,11 @@ function Connection() {
   return <output>{status} {status === 'ended' && error.code}</output>;
 }
 const root = createRoot(document.querySelector('#app'));
-const render = ({ as, users, ...props }) => root.render(
+const render = ({ as, users, watch, ...props }) => root.render(
   <StrictMode>
     <PresenceProvider key={as} server={server} token={as && tokenOf(as)} {...props}>
       <Connection />
-      {users.map((user, i) => <Colleague key={i} user={user} />)}
+      {users.map((user, i) => <Colleague key={i} user={user} watch={watch} />)}
     </PresenceProvider>
   </StrictMode>);
 Object.assign(window, { Client, render, tokenOf, use, connectAs: (user) => connect({ server, token: tokenOf(user) }) });`;
@@ -171,4 +171,26 @@ test('hooks and elements show no live status while the browser is offline, or af
   await page.evaluate(() => client.signOut());
   await page.shows(all, 'PresenceUnknown InACall', 'Last known: In a call', 'Not connected', '1 unknown', 'Last known: In a call');
   assert.equal(await coloured(), 0);
+});
+
+test('hooks and elements go quiet in a hidden page, but not in one that has not asked, or beside a prompt hook', async (t) => {
+  const page = await open(t);
+  let quiet;
+  page.on('websocket', (socket) => socket.on('framesent', ({ payload }) => {
+    const frame = JSON.parse(payload);
+    if (frame.type === 'ping') quiet = !!frame.quiet;
+  }));
+  await page.evaluate(() => Object.defineProperty(document, 'visibilityState', { value: 'hidden' }));
+  await page.render({ as: 'alice', users: [] });
+  await until(() => quiet !== undefined);
+  assert.equal(quiet, false);
+  await page.render({ as: 'alice' });
+  await page.evaluate((user) => {
+    use(client);
+    document.body.insertAdjacentHTML('beforeend', `<presence-badge user="${user}"></presence-badge><presence-picker></presence-picker><presence-list></presence-list>`);
+    document.querySelector('presence-list').people = [{ user, name: 'Bob' }];
+  }, ids.bob);
+  await until(() => quiet);
+  await page.render({ as: 'alice', watch: { quiet: false } });
+  await until(() => !quiet);
 });

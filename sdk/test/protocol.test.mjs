@@ -127,6 +127,11 @@ async function play() {
   wire.own = await api.read([ids.alice]);
   wire.why = await api.explain({ viewer: ids.bob, if: ['blocked'] });
   assert.equal(wire.why.viewer.rule, 'block');
+  // The node frees a quiet client from its pings only after a while.
+  while (!wire.received.some((f) => f.type === 'pong' && f.pingAfterMs)) {
+    wire.send({ type: 'ping', quiet: true });
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+  }
   await wire.ask({ type: 'bye' });
   assert.equal((await wire.closed).code, 1000);
   await wire.frame((f) => f.type === 'pong');

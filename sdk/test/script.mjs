@@ -18,6 +18,7 @@ export class Script {
   urls = [];
   welcome = { session: 's1', resumed: false };
   answer = (frame) => ({ type: 'done', id: frame.id, version: version(1), refused: this.#refused(frame) });
+  pong = { type: 'pong' };
   room = 1000; // of one endpoint
   #lists = new Map();
   up = true;
@@ -77,7 +78,7 @@ export class Script {
       socket.say({ type: 'notice', code: 'going_away', url: this.place });
       socket.end(4503);
     } else if (frame.type === 'hello') socket.say({ type: 'welcome', endpoint: frame.endpoint, url: '', watching: 0, user: 'me', pingMs: 25_000, maxMessage: 16_384, watchRate: 20, maxRooms: 128, ...this.welcome });
-    else if (frame.type === 'ping') socket.say({ type: 'pong' });
+    else if (frame.type === 'ping') socket.say(this.pong);
     else if (frame.id) socket.say(this.answer(frame));
   }
 

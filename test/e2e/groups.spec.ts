@@ -29,10 +29,7 @@ function follow(page: Page, watches: Map<string, Watch>): void {
   );
 }
 
-test('the first view watches what the load tester says it does, and a hidden tab watches nothing', async ({
-  node,
-  open,
-}) => {
+test('the first view watches what the load tester says it does', async ({ node, open }) => {
   const lines = samples(200).map(({ id, name }, i) => `${id},${name},Team ${i % 20}`);
   await node.command(
     'directory',
@@ -42,7 +39,7 @@ test('the first view watches what the load tester says it does, and a hidden tab
   const application = new Application(node.url);
   for (const { id } of samples(30)) await application.publish(id, { availability: 'Away' });
   const watches = new Map<string, Watch>();
-  const alice = await open('alice&simulate=no#everybody', {
+  await open('alice&simulate=no#everybody', {
     viewport: { width: 1440, height: 900 },
     prepare: (page) => Promise.resolve(follow(page, watches)),
   });
@@ -58,19 +55,6 @@ test('the first view watches what the load tester says it does, and a hidden tab
   ) as ReturnType<typeof firstView>;
   await expect.poll(firstView).toEqual(simulated);
   expect(watches.size).toBe(simulated.otherTeams + simulated.everybody.length);
-
-  const setHidden = (hidden: boolean) =>
-    alice.page.evaluate((value) => {
-      Object.defineProperty(document, 'hidden', { value, configurable: true });
-      document.dispatchEvent(new Event('visibilitychange'));
-    }, hidden);
-  await setHidden(true);
-  await expect.poll(() => watches.size).toBe(0);
-  await expect(alice.page.getByText('Last known').first()).toBeAttached();
-  await application.publish(samples(1)[0].id, { availability: 'Busy', activity: 'InACall' });
-  await setHidden(false);
-  await expect(alice.filter('1 busy')).toBeVisible();
-  await expect.poll(firstView).toEqual(simulated);
 });
 
 test('a search that finds no person offers the teams of that name', async ({ node, open }) => {

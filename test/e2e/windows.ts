@@ -110,4 +110,13 @@ export async function connected(...windows: Window[]): Promise<void> {
   }
 }
 
+/** Tells a page that it is hidden or visible. A headless browser hides none. */
+export function setHidden({ page }: Window, hidden: boolean): Promise<void> {
+  return page.evaluate((value) => {
+    Object.defineProperty(document, 'hidden', { value, configurable: true });
+    Object.defineProperty(document, 'visibilityState', { value: value ? 'hidden' : 'visible', configurable: true });
+    document.dispatchEvent(new Event('visibilitychange'));
+  }, hidden);
+}
+
 export { expect };

@@ -60,7 +60,7 @@ export function useClientState(): State {
 export function usePresences(users: readonly string[]): (WatchedPresence | undefined)[] {
   const { client } = useConnection();
   const redraw = useRedraw();
-  useLayoutEffect(() => watchCurrent(client, users, redraw), [client, users.join()]);
+  useLayoutEffect(() => watchCurrent(client, users, redraw, { quiet: true }), [client, users.join()]);
   return users.map((user) => current(client, user));
 }
 

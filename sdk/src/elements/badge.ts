@@ -34,7 +34,7 @@ export class PresenceBadge extends PresenceElement {
 
   protected follow(client: Client): (() => void)[] {
     const user = this.getAttribute('user');
-    return user ? [watchCurrent(client, [user], () => this.#paint())] : [];
+    return user ? [watchCurrent(client, [user], () => this.#paint(), { quiet: true })] : [];
   }
 
   #paint(): void {

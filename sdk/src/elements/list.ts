@@ -87,7 +87,7 @@ export class PresenceList extends PresenceElement {
   }
 
   protected follow(client: Client): (() => void)[] {
-    const watching = watchCurrent(client, this.#given.map(({ user }) => user), () => this.#changed());
+    const watching = watchCurrent(client, this.#given.map(({ user }) => user), () => this.#changed(), { quiet: true });
     const ageing = setInterval(() => this.#soon(), AGE_EVERY);
     return [watching, client.on('stale', () => this.#sortSoon()), () => clearInterval(ageing)];
   }

@@ -95,7 +95,7 @@ export class PresencePicker extends PresenceElement {
         if (!presence || presence === painted) return;
         this.#paint((painted = presence));
         if (!presence.stale) void this.#readOwn();
-      });
+      }, { quiet: true });
     };
     meet();
     // Poll for the expiry of a manual status, because no update arrives if the automatic status is the same.

@@ -24,9 +24,10 @@ export function DeveloperTools() {
   const log = useMemo(() => new ChangeLog(), []);
   const changes = useStore(log).map((change) => ({ ...change, took: log.latency(change) }));
   const timed = changes.find(({ took }) => took !== undefined);
-  useEffect(() => log.follow(client, [me.person, ...contacts.accounts]), []);
+  const open = useStore(opened);
+  useEffect(() => log.follow(client, [me.person, ...contacts.accounts], !open), [open]); // an open drawer times each change
   return (
-    <details class="card developer" open={useStore(opened)} onToggle={(event) => opened.set(event.currentTarget.open)}>
+    <details class="card developer" open={open} onToggle={(event) => opened.set(event.currentTarget.open)}>
       <summary>
         {t('developerTools')}
         <span class="muted small" id="latency">{timed && t(timed.person === me.person ? 'ownLatency' : 'otherLatency', { name: timed.person.name, time: spell(timed.took!) })}</span>

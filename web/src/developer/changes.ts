@@ -1,4 +1,4 @@
-// The log of the development accounts' changes, newest first. No DOM.
+// The log of the development accounts' changes, newest first.
 
 import type { Client, Presence } from '@rollcall/sdk';
 import type { Person } from '@rollcall/sdk/directory';
@@ -35,16 +35,17 @@ export class ChangeLog extends Store<Change[]> {
   }
 
   /** Logs the changes of people. Returns a function that stops it. */
-  follow(client: Client, people: Person[]): () => void {
+  follow(client: Client, people: Person[], quiet: boolean): () => void {
     const ends = people.map((person) => {
       let before: Presence | undefined;
       return client.watch(person.user, (presence) => {
         const said = before && difference(before, presence);
         before = presence;
         if (said) this.set([{ person, presence, said, at: clock() }, ...this.value].slice(0, KEPT));
-      });
+      }, { quiet });
     });
     ends.push(onPublished((published) => {
+      if (quiet && document.hidden) return; // the node may hold the change, so its delay is no latency
       this.#published = [published, ...this.#published].slice(0, KEPT);
       this.set(this.value);
     }));

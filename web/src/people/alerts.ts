@@ -61,6 +61,7 @@ export class Alerts extends SavedStore<Record<string, number>> {
     this.remove(user);
   }
 
+  // This watch is not quiet, so the connection stays prompt while somebody is awaited.
   #watch(): void {
     const endPrevious = this.#endWatch;
     this.#endWatch = this.client.watch(Object.keys(this.value), (presence) => {
@@ -84,7 +85,7 @@ export class Alerts extends SavedStore<Record<string, number>> {
       told.time = time;
       told.reword(textOf(told));
       queueMicrotask(() => endWatch());
-    });
+    }, { quiet: true }); // it only rewords the notice in the page
     await notify(textOf(told), user);
   }
 }

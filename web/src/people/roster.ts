@@ -55,28 +55,6 @@ export interface Roster {
   error?: Error;
 }
 
-const RELEASE_AFTER = 5_000; // ms for which a hidden tab keeps its watches, since people often come back at once
-
-/** Reports whether the tab has been hidden for a while, or has never been shown. */
-function useHidden(): boolean {
-  const [hidden, setHidden] = useState(document.hidden);
-  useEffect(() => {
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const follow = () => {
-      clearTimeout(timer);
-      if (document.hidden) timer = setTimeout(() => setHidden(true), RELEASE_AFTER);
-      else setHidden(false);
-    };
-    follow();
-    document.addEventListener('visibilitychange', follow);
-    return () => {
-      clearTimeout(timer);
-      document.removeEventListener('visibilitychange', follow);
-    };
-  }, []);
-  return hidden;
-}
-
 const passing = (state: Count) => (state === 'OnLeave' ? { onLeave: true } : { availability: states[state], onLeave: false });
 
 type Among = Pick<GroupWindow, 'availability' | 'orOnLeave'>;
@@ -91,16 +69,14 @@ export function useGroupRoster(group: string | undefined, filter: Filter, range:
     [range.offset, range.size, filter.state, filter.place, among],
   );
   useLayoutEffect(() => watch.current?.show(wanted), [wanted]);
-  const hidden = useHidden();
   useLayoutEffect(() => {
-    if (hidden) setLatest((last) => last && { ...last, view: { ...last.view, stale: true } }); // until the node has answered again
-    if (!group || hidden) return;
-    const opened = (watch.current = watchGroup(client, group, wanted, (view) => setLatest({ group, view })));
+    if (!group) return;
+    const opened = (watch.current = watchGroup(client, group, wanted, (view) => setLatest({ group, view }), { quiet: true }));
     return () => {
       opened.close();
       watch.current = undefined;
     };
-  }, [client, group, hidden]);
+  }, [client, group]);
   useLayoutEffect(() => () => setLatest(undefined), [client, group]);
   const view = latest?.group === group ? latest?.view : undefined;
   // A watch that the node has ended is tried again: its group or directory may be back.

@@ -54,7 +54,7 @@ export class Recorder {
       if (stateLine(state) !== last) this.note((last = stateLine(state)));
     });
     client.on('error', ({ code, message }) => this.note(`error ${code}: ${message}`));
-    client.on('presence', (presence) => this.#received.add(presence));
+    client.on('presence', (presence) => this.#received.add(presence), { quiet: true });
     for (const event of ['online', 'offline']) addEventListener(event, () => this.note(`browser ${event}`));
     for (const event of ['freeze', 'resume']) document.addEventListener(event, () => this.note(`tab ${event}`));
   }
