@@ -318,11 +318,11 @@ func (s *Snapshot) Retired(yield func(presence.UserID) bool) {
 	if s.renamed == 0 {
 		return
 	}
-	for n := range s.names.All() {
-		if n.entry.part(partFormer) == "" {
+	for e := range s.names.all() {
+		if e.part(partFormer) == "" {
 			continue
 		}
-		for _, u := range s.RetiredIDs(s.id(n.entry.mri())) {
+		for _, u := range s.RetiredIDs(s.id(e.mri())) {
 			if !yield(u) {
 				return
 			}

@@ -21,7 +21,7 @@ type Builder struct {
 func (s *Snapshot) Builder() *Builder {
 	b := &Builder{next: *s, teams: map[guid]*team{}}
 	n := &b.next
-	n.users, n.strays, n.names, n.keys = fork(s.users), fork(s.strays), fork(s.names), fork(s.keys)
+	n.users, n.strays, n.names, n.keys = fork(s.users), fork(s.strays), s.names.fork(), fork(s.keys)
 	n.teams, n.groupNames, n.groupKeys, n.expiring = fork(s.teams), fork(s.groupNames), fork(s.groupKeys), fork(s.expiring)
 	n.dated, n.tenures, n.whileOff = fork(s.dated), s.tenures.fork(), nil
 	return b
@@ -174,11 +174,11 @@ func (b *Builder) replaceEntry(was, is *entry) {
 		}
 	}
 	if was != nil {
-		s.names.Delete(named{entry: was})
+		s.names.remove(was)
 		count(was, -1)
 	}
 	if is != nil {
-		s.names.Set(named{is, signatureOf(is.part(partWords)), is.pairs(), is.source, is.inactive})
+		s.names.add(is)
 		count(is, 1)
 	}
 	reindex(s.keys, was, is)

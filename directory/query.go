@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/base64"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
@@ -14,14 +15,15 @@ import (
 type Query struct {
 	// Text is a search. Each of its words must begin a word of the person's name, mail address, user name, title,
 	// department or office. Letter case and accents are ignored, and a letter such as ü also matches its digraph, ue.
-	Text     string
-	Or       []*Search         // alternatives to Text, or to each other if Text is empty
-	Keys     []Key             // if there are any, only the people who have one of them
-	Group    string            // only members of this group
-	Source   Source            // only entries of this source
-	Inactive bool              // include inactive people
-	Match    func(Person) bool // a further condition; it sees neither Photo nor Former, and must not keep Addresses
-	Budget   *Budget           // ends the query with its error
+	Text      string
+	Or        []*Search         // alternatives to Text, or to each other if Text is empty
+	Keys      []Key             // if there are any, only the people who have one of them
+	Group     string            // only members of this group
+	Source    Source            // only entries of this source
+	Inactive  bool              // include inactive people
+	NoDeleted bool              // but not those of whom only a lock-out is left; see Snapshot.Deleted
+	Match     func(Person) bool // a further condition; it sees neither Photo nor Former, and must not keep Addresses
+	Budget    *Budget           // ends the query with its error
 
 	Cursor string // Page.Next of the previous page
 	Offset int    // matches to skip
@@ -121,6 +123,20 @@ func (p *pager[E]) add(e E) bool {
 	return p.count || !p.more
 }
 
+// addUnseen takes n matches, of which none is after last, if it can tell that none is on the page. It reports whether it could.
+func (p *pager[E]) addUnseen(n int, last E) bool {
+	switch {
+	case p.more: // they follow the page
+	case !p.started && !p.position(last).after(p.start): // they precede the cursor
+	case p.started && p.skip > n:
+		p.skip -= n
+	default:
+		return false
+	}
+	p.total += n
+	return true
+}
+
 func pageOf[E, T any](p *pager[E], convert func(E) T) Page[T] {
 	page := Page[T]{Items: make([]T, len(p.items))}
 	for i, e := range p.items {
@@ -137,12 +153,13 @@ func pageOf[E, T any](p *pager[E], convert func(E) T) Page[T] {
 
 // The steps that a scan counts. Most of the time for an entry is spent waiting for the memory.
 const (
-	nameSteps      = 20   // for each entry of the list of all names
-	signatureSteps = 3    // for each entry and pattern
-	entrySteps     = 160  // for reading an entry
-	matchSteps     = 450  // for passing it to Query.Match
-	keySteps       = 4000 // for a lookup in an index, and for each entry that it finds
-	groupSteps     = 400  // for passing a group to GroupQuery.Match
+	blockSteps  = 100  // for each block of the list of all names
+	markSteps   = 10   // for testing a mark in a block
+	memberSteps = 600  // for finding a group's members in a block
+	entrySteps  = 160  // for reading an entry
+	matchSteps  = 450  // for passing it to Query.Match
+	keySteps    = 4000 // for a lookup in an index, and for each entry that it finds
+	groupSteps  = 400  // for passing a group to GroupQuery.Match
 )
 
 // patternsOf returns the patterns of which an entry must match one.
@@ -168,12 +185,17 @@ type scan struct {
 	page     *pager[*entry]
 	person   Person // reused for Match
 	reads    bool   // the query has a condition for which entries must be read
-	waiting  []named
+	waiting  []candidate
 	decided  *entry // the last entry that is known to match or not
 }
 
-// anyWords is the signature of an entry whose own one is not at hand.
-var anyWords = signature{^uint64(0), ^uint64(0), ^uint64(0), ^uint64(0)}
+// candidate is an entry that may match.
+type candidate struct {
+	entry    *entry
+	patterns uint64 // the patternBit of each pattern that it may match
+}
+
+func patternBit(index int) uint64 { return 1 << (index % 64) }
 
 // People returns a page of people. It returns ErrNotFound if q.Group does not exist. With the error of q.Budget it returns
 // the matches so far and the cursor for the rest, if there is one.
@@ -189,11 +211,18 @@ func (s *Snapshot) scan(q Query, loose *looseSearch) (_ Page[Person], err error)
 	if err != nil {
 		return Page[Person]{}, err
 	}
+	t, found := s.teamByText(q.Group)
+	if !found && q.Group != "" {
+		return Page[Person]{}, ErrNotFound
+	}
+	// A group knows the number of its active members, so a plain list of them need not count.
+	counted := found && q.Count && !sc.reads && len(q.Keys) == 0 && q.Source == 0 && !q.Inactive
+	if counted {
+		sc.page.count = false
+	}
 	from := sc.page.from()
 	pivot := pack(&[partCount]string{partWords: from.name, partMRI: from.id}, len(from.name))
-	switch t, found := s.teamByText(q.Group); {
-	case !found && q.Group != "":
-		return Page[Person]{}, ErrNotFound
+	switch {
 	case len(q.Keys) > 0:
 		for _, e := range s.holdersOf(q.Keys, q.Budget) {
 			if u := s.user(s.id(e.mri())); (!found || u.in(t.id)) && !sc.takeEntry(e) {
@@ -201,14 +230,17 @@ func (s *Snapshot) scan(q Query, loose *looseSearch) (_ Page[Person], err error)
 			}
 		}
 	case !found:
-		s.names.Ascend(named{entry: pivot})(sc.takeName)
-	case t.members.Len() > s.names.Len()/largeGroup && (sc.reads || q.Count):
-		s.names.Ascend(named{entry: pivot})(onlyMembers(t, pivot, q.Budget, sc.takeName))
+		sc.takeNames(&s.names, pivot, nil)
+	case t.members.Len() > (s.counts.People+s.counts.Inactive)/largeGroup && (sc.reads || sc.page.count):
+		sc.takeNames(&s.names, pivot, t.members)
 	default:
 		t.members.Ascend(pivot)(sc.takeEntry)
 	}
 	sc.visit()
 	page := pageOf(sc.page, s.person)
+	if counted {
+		page.Total = t.active
+	}
 	if p := sc.page; q.Budget.Err() != nil && !p.more && p.skip == 0 && sc.decided != nil && p.position(sc.decided).after(p.start) {
 		page.Next = p.position(sc.decided).cursor()
 	}
@@ -239,26 +271,80 @@ func (s *Snapshot) holdersOf(keys []Key, budget *Budget) (all []*entry) {
 	return slices.Compact(all)
 }
 
-func (sc *scan) wants(source Source, inactive bool) bool {
-	return (!inactive || sc.Inactive) && (sc.Source == 0 || source == sc.Source)
-}
-
-// takeName and takeEntry report whether the scan must go on.
-func (sc *scan) takeName(n named) bool {
-	for j := range sc.patterns {
-		if sc.patterns[j].mayMatch(&n.bits) {
-			if sc.wants(n.source, n.inactive) && (sc.loose == nil || sc.loose.mayMatch(&n.pairs, sc.Budget)) {
-				sc.waiting = append(sc.waiting, n)
-			}
-			break
+// takeNames scans the people from pivot on, or only those who are in team if that is not nil.
+func (sc *scan) takeNames(names *nameList, pivot *entry, team tree[*entry]) {
+	sieves, marksDecide := make([]sieve, len(sc.patterns)), sc.Match == nil && sc.loose == nil
+	for i, p := range sc.patterns {
+		sieves[i] = p.sieve()
+		marksDecide = marksDecide && p.hasOnlyInitials()
+	}
+	sc.reads = !marksDecide
+	var loose sieve
+	if sc.loose != nil {
+		loose = sc.loose.sieve()
+	}
+	var members []*entry
+	if team != nil {
+		members = slices.AppendSeq(make([]*entry, 0, team.Len()), team.Ascend(pivot))
+	}
+	passed := make([]slots, len(sieves))
+	for b, rest := range names.from(pivot) {
+		steps := blockSteps
+		if team != nil {
+			rest, members = b.cutOwn(members)
+			steps += memberSteps
+		}
+		wanted := loose.pass(b, rest&sc.wantedIn(b), &steps)
+		var found slots
+		for i := range sieves {
+			passed[i] = sieves[i].pass(b, wanted, &steps)
+			found |= passed[i]
+		}
+		if !sc.Budget.Spend(steps) || found != 0 && !sc.takeSlots(b, found, passed) {
+			return
 		}
 	}
-	return sc.Budget.Spend(nameSteps+signatureSteps*len(sc.patterns)) && (len(sc.waiting) < visitedAtOnce || sc.visit())
+}
+
+// wantedIn is wants for all entries of a block.
+func (sc *scan) wantedIn(b *block) slots {
+	wanted := b.all()
+	if !sc.Inactive {
+		wanted &^= b.marked[markInactive]
+	}
+	if sc.NoDeleted {
+		wanted &^= b.marked[markDeleted]
+	}
+	if sc.Source != 0 {
+		wanted &= b.marked[sourceMark(sc.Source)]
+	}
+	return wanted
+}
+
+func (sc *scan) wants(e *entry) bool {
+	return (!e.inactive || sc.Inactive) && (sc.Source == 0 || e.source == sc.Source) && (!sc.NoDeleted || !e.isLockOut())
+}
+
+// takeSlots and takeEntry report whether the scan must go on. passed has the entries that may match each pattern.
+func (sc *scan) takeSlots(b *block, found slots, passed []slots) bool {
+	if !sc.reads && sc.page.addUnseen(found.count(), b.last()) {
+		return true
+	}
+	for i := range found.each {
+		c := candidate{entry: b.entries[i]}
+		for j := range passed {
+			c.patterns |= uint64(passed[j]>>i&1) * patternBit(j)
+		}
+		sc.waiting = append(sc.waiting, c)
+	}
+	sc.Budget.Spend(found.count() * len(passed))
+	// Matches that need no reading cannot wait, because addUnseen would take later ones before them.
+	return sc.reads && len(sc.waiting) < visitedAtOnce || sc.visit()
 }
 
 func (sc *scan) takeEntry(e *entry) bool {
-	if sc.wants(e.source, e.inactive) {
-		sc.waiting = append(sc.waiting, named{entry: e, bits: anyWords})
+	if sc.wants(e) {
+		sc.waiting = append(sc.waiting, candidate{entry: e, patterns: math.MaxUint64})
 	}
 	return sc.Budget.Spend(entrySteps/2) && (len(sc.waiting) < visitedAtOnce || sc.visit())
 }
@@ -298,7 +384,7 @@ func (sc *scan) visit() bool {
 // instead of for one after the other. It is not inlined, so that the compiler keeps the reads.
 //
 //go:noinline
-func prefetch(all []named, part int) (sum byte) {
+func prefetch(all []candidate, part int) (sum byte) {
 	const cacheLine = 64
 	for i := range all {
 		sum += byte(all[i].entry.head) + byte(all[i].entry.source)
@@ -312,18 +398,18 @@ func prefetch(all []named, part int) (sum byte) {
 	return sum
 }
 
-func (sc *scan) matches(n *named) bool {
-	if sc.loose != nil && !sc.loose.matches(n.entry, sc.Budget) {
+func (sc *scan) matches(c *candidate) bool {
+	if sc.loose != nil && !sc.loose.matches(c.entry, sc.Budget) {
 		return false
 	}
 	for i := range sc.patterns {
-		if p := &sc.patterns[i]; !p.mayMatch(&n.bits) || !p.matches(n.entry.part(partWords), sc.Budget) {
+		if c.patterns&patternBit(i) == 0 || !sc.patterns[i].matches(c.entry.part(partWords), sc.Budget) {
 			continue
 		}
 		if sc.Match == nil {
 			return true
 		}
-		n.entry.fill(&sc.person)
+		c.entry.fill(&sc.person)
 		return sc.Budget.Spend(matchSteps+textSteps*len(sc.person.Addresses)) && sc.Match(sc.person)
 	}
 	return false
@@ -333,8 +419,8 @@ func (sc *scan) matches(n *named) bool {
 func (s *Snapshot) Namesakes(name string) iter.Seq[Person] {
 	words, size := searchText(name)
 	return func(yield func(Person) bool) {
-		for n := range s.names.Ascend(named{entry: pack(&[partCount]string{partWords: words[:size]}, size)}) {
-			if n.entry.sortName() != words[:size] || !yield(s.person(n.entry)) {
+		for e := range s.names.ascend(pack(&[partCount]string{partWords: words[:size]}, size)) {
+			if e.sortName() != words[:size] || !yield(s.person(e)) {
 				return
 			}
 		}
@@ -343,22 +429,6 @@ func (s *Snapshot) Namesakes(name string) iter.Seq[Person] {
 
 // largeGroup is the fraction of all people from which a walk through all names is faster than reading each member.
 const largeGroup = 8
-
-// onlyMembers passes on to each the names of a team's members from pivot on. Both lists have the same entries in the same
-// order, so it reads none of them.
-func onlyMembers(t team, pivot *entry, budget *Budget, each func(named) bool) func(named) bool {
-	members := slices.AppendSeq(make([]*entry, 0, t.members.Len()), t.members.Ascend(pivot))
-	return func(n named) bool {
-		if len(members) == 0 || !budget.Spend(nameSteps) {
-			return false
-		}
-		if n.entry != members[0] {
-			return true
-		}
-		members = members[1:]
-		return each(n)
-	}
-}
 
 // Groups returns a page of groups.
 func (s *Snapshot) Groups(q GroupQuery) (Page[Group], error) {

@@ -3,7 +3,6 @@ package directory
 import (
 	"bytes"
 	"errors"
-	"math/bits"
 	"slices"
 	"strings"
 	"unicode"
@@ -61,10 +60,9 @@ func (s *Snapshot) Search(q Query) (Page[Person], error) {
 
 // looseSearch matches the entries that are close to a text, but not those that match it exactly.
 type looseSearch struct {
-	exact       []pattern
-	spellings   [][]looseWord // an entry must have all words of one
-	number      []byte        // the digits, if the text is a phone number; it then has no spellings
-	numberPairs signature
+	exact     []pattern
+	spellings [][]looseWord // an entry must have all words of one
+	number    []byte        // the digits, if the text is a phone number; it then has no spellings
 }
 
 type looseWord struct {
@@ -72,7 +70,6 @@ type looseWord struct {
 	typo    bool   // or one of them begins nearly as text does
 	doubled string // or begins with this: a short word with its middle letter twice, as Anna for Ana
 	short   bool   // it has just minTypo letters
-	pairs   signature
 }
 
 // newLooseSearch takes a text that ParseSearch accepts.
@@ -81,7 +78,6 @@ func newLooseSearch(text string, typos bool) *looseSearch {
 	l.exact, _ = patternsOf(text, nil)
 	if digits := appendDigits(nil, Fold(text)); len(digits) >= minNumber && !strings.ContainsFunc(text, unicode.IsLetter) {
 		l.number = withoutTrunkPrefix(digits)
-		l.numberPairs = pairsOf(string(l.number[max(0, len(l.number)-fullNumber):]))
 		return l
 	}
 	for _, p := range l.exact {
@@ -94,54 +90,11 @@ func newLooseSearch(text string, typos bool) *looseSearch {
 			if r := []rune(prefix); letters == minTypo && unicode.IsLetter(r[2]) {
 				w.short, w.doubled = true, string(slices.Insert(r, 2, r[2]))
 			}
-			w.typo, w.pairs = typos && letters >= minTypo && !strings.ContainsFunc(prefix, unicode.IsDigit), pairsOf(w.text)
+			w.typo = typos && letters >= minTypo && !strings.ContainsFunc(prefix, unicode.IsDigit)
 		}
 		l.spellings = append(l.spellings, words)
 	}
 	return l
-}
-
-// pairsOf returns a Bloom filter of the pairs of adjacent characters in the texts. A pair has no order, so that any typo,
-// also one that swaps two letters, adds at most two pairs.
-func pairsOf(texts ...string) (s signature) {
-	for _, text := range texts {
-		var previous rune
-		for i, r := range text {
-			if i > 0 && r != ' ' {
-				hash := uint32(min(r, previous)<<10^max(r, previous)) * 0x9e3779b1 >> 24
-				s[hash>>6] |= 1 << (hash & 63)
-			}
-			previous = r
-		}
-	}
-	return s
-}
-
-func (e *entry) pairs() signature {
-	return pairsOf(e.part(partWords), string(appendDigits(make([]byte, 0, 32), e.part(partPhone))))
-}
-
-// missingFrom returns the number of bits of s that o lacks.
-func (s *signature) missingFrom(o *signature) (n int) {
-	for i := range s {
-		n += bits.OnesCount64(s[i] &^ o[i])
-	}
-	return n
-}
-
-// mayMatch reports whether an entry with the given pairs may match.
-func (l *looseSearch) mayMatch(pairs *signature, budget *Budget) bool {
-spellings:
-	for _, words := range l.spellings {
-		for i := range words {
-			budget.Spend(3 * signatureSteps)
-			if missing := words[i].pairs.missingFrom(pairs); missing > 2 || missing > 0 && !words[i].typo {
-				continue spellings
-			}
-		}
-		return true
-	}
-	return l.number != nil && l.numberPairs.missingFrom(pairs) == 0
 }
 
 func (l *looseSearch) matches(e *entry, budget *Budget) bool {

@@ -21,7 +21,7 @@ type Snapshot struct {
 
 	users      tree[user]
 	strays     tree[user] // the users who have memberships but no entry, and so are in no team
-	names      tree[named]
+	names      nameList
 	keys       tree[keyed[*entry]]
 	expiring   tree[*entry]        // the active people who have a leaving date
 	dated      tree[keyed[*entry]] // like keys, for the placeholders that have only a leaving date
@@ -56,16 +56,6 @@ func (u *user) in(group guid) bool {
 	return ok
 }
 
-// named is an item in the list of all people by name. It has copies of the values that searches filter by, so that a
-// scan need not read the entry.
-type named struct {
-	entry    *entry
-	bits     signature
-	pairs    signature // see pairsOf
-	source   Source
-	inactive bool
-}
-
 // team is a group with its members. group is nil if only memberships have arrived.
 type team struct {
 	id      guid
@@ -80,7 +70,7 @@ var empty = Snapshot{
 	tenures:    newTenures(),
 	users:      newTree(userBefore),
 	strays:     newTree(userBefore),
-	names:      newTree(func(a, b named) bool { return a.entry.before(b.entry) }),
+	names:      newNameList(),
 	keys:       newKeyTree((*entry).mri),
 	dated:      newKeyTree((*entry).mri),
 	expiring:   newTree(expiresBefore),
@@ -198,8 +188,8 @@ func (s *Snapshot) Members(group string) iter.Seq[presence.UserID] {
 // Everybody yields the active people, sorted by name.
 func (s *Snapshot) Everybody() iter.Seq[presence.UserID] {
 	return func(yield func(presence.UserID) bool) {
-		for n := range s.names.All() {
-			if !n.inactive && !yield(s.id(n.entry.mri())) {
+		for e := range s.names.all() {
+			if !e.inactive && !yield(s.id(e.mri())) {
 				return
 			}
 		}

@@ -11,6 +11,8 @@ import (
 type tree[T any] interface {
 	Len() int
 	Front() (T, bool)
+	Back() (T, bool)
+	Seek(from T) (T, bool)
 	Lookup(key T) (T, bool)
 	Set(item T) (T, bool)
 	Delete(key T) (T, bool)

@@ -8,8 +8,6 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
-
-	"rollcall/presence/shard"
 )
 
 // plainLetters maps letters that Unicode does not decompose into a base letter and an accent to their plain spelling.
@@ -207,24 +205,6 @@ func splitSpelledOut(list []string, text string) []string {
 	return list
 }
 
-// signature is a Bloom filter of all prefixes of the words in a text. It lets a search skip nearly every entry
-// that does not match without reading the entry.
-type signature [4]uint64
-
-// signatureOf returns the signature of a text in which each word is preceded by a space.
-func signatureOf(words string) (s signature) {
-	var hash uint64
-	for i := range len(words) {
-		if words[i] == ' ' {
-			hash = 0
-			continue
-		}
-		hash = shard.SplitMix(hash + uint64(words[i]))
-		s[hash>>6&3] |= 1 << (hash & 63)
-	}
-	return s
-}
-
 // Search is a parsed search text, as in Query.Text.
 type Search struct {
 	patterns []pattern // the text as written, and with digraphs if that differs, so that "müller" finds Mueller
@@ -233,7 +213,6 @@ type Search struct {
 // pattern is one spelling of a search. The zero value matches everything.
 type pattern struct {
 	prefixes []string // each begins with a space
-	bits     signature
 }
 
 // maxPrefixes is the maximum number of distinct words in a search.
@@ -262,7 +241,6 @@ func patternOf(prefixes []string) (p pattern) {
 			p.prefixes = append(p.prefixes, prefix)
 		}
 	}
-	p.bits = signatureOf(strings.Join(p.prefixes, ""))
 	return p
 }
 
@@ -277,11 +255,6 @@ func prefixesOf(text string) []string {
 	}
 	slices.Sort(words)
 	return slices.Compact(words)
-}
-
-// mayMatch reports whether a text with the signature s may match p.
-func (p *pattern) mayMatch(s *signature) bool {
-	return p.bits[0]&^s[0]|p.bits[1]&^s[1]|p.bits[2]&^s[2]|p.bits[3]&^s[3] == 0
 }
 
 // matches reports whether the result of searchText matches p.

@@ -22,7 +22,7 @@ func (a *directoryRoutes) listPeople(q *query) (*PeopleReport, error) {
 	tenant := q.tenant()
 	s := a.front.Directory.Of(tenant)
 	query := directory.Query{
-		Text: q.text("text"), Cursor: q.text("cursor"), Limit: q.limit(), Inactive: true, Count: true,
+		Text: q.text("text"), Cursor: q.text("cursor"), Limit: q.limit(), Inactive: true, NoDeleted: true, Count: true,
 		Budget: directory.NewBudget(q.request.Context()),
 	}
 	if page := q.number("page", directory.MaxPeople); page > 1 {
@@ -30,9 +30,6 @@ func (a *directoryRoutes) listPeople(q *query) (*PeopleReport, error) {
 	}
 	if err := cmp.Or(q.check(), a.front.Directory.Ready()); err != nil {
 		return nil, err
-	}
-	if s.Counts().Deleted > 0 {
-		query.Match = func(p directory.Person) bool { return !p.Inactive || !s.Deleted(p.User) }
 	}
 	page, err := s.Search(query)
 	if err != nil {
