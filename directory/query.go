@@ -215,14 +215,14 @@ func (s *Snapshot) scan(q Query, loose *looseSearch) (_ Page[Person], err error)
 	if !found && q.Group != "" {
 		return Page[Person]{}, ErrNotFound
 	}
-	// A group knows the number of its active members, so a plain list of them need not count.
-	counted := found && q.Count && !sc.reads && len(q.Keys) == 0 && q.Source == 0 && !q.Inactive
-	if counted {
+	total, known := s.knownTotal(sc, t)
+	if known {
 		sc.page.count = false
 	}
 	from := sc.page.from()
 	pivot := pack(&[partCount]string{partWords: from.name, partMRI: from.id}, len(from.name))
 	switch {
+	case known && q.Offset >= total: // the page is empty
 	case len(q.Keys) > 0:
 		for _, e := range s.holdersOf(q.Keys, q.Budget) {
 			if u := s.user(s.id(e.mri())); (!found || u.in(t.id)) && !sc.takeEntry(e) {
@@ -238,13 +238,30 @@ func (s *Snapshot) scan(q Query, loose *looseSearch) (_ Page[Person], err error)
 	}
 	sc.visit()
 	page := pageOf(sc.page, s.person)
-	if counted {
-		page.Total = t.active
+	if known && q.Count {
+		page.Total = total
 	}
 	if p := sc.page; q.Budget.Err() != nil && !p.more && p.skip == 0 && sc.decided != nil && p.position(sc.decided).after(p.start) {
 		page.Next = p.position(sc.decided).cursor()
 	}
 	return page, q.Budget.Err()
+}
+
+// knownTotal returns the number of a scan's matches if the snapshot keeps that count. t is the query's group, if it has one.
+func (s *Snapshot) knownTotal(sc *scan, t team) (total int, known bool) {
+	switch {
+	case sc.reads || len(sc.Keys) > 0:
+		return 0, false
+	case sc.Group != "":
+		return t.active, sc.Source == 0 && !sc.Inactive
+	case sc.Source != 0:
+		return s.counts.BySource[min(sc.Source, LDAP)], sc.Source <= LDAP && sc.Inactive && !sc.NoDeleted
+	case !sc.Inactive:
+		return s.counts.People, true
+	case sc.NoDeleted:
+		return s.counts.Entries(), true
+	}
+	return s.counts.People + s.counts.Inactive, true
 }
 
 // holdersOf returns the entries that have one of the keys, in name order.

@@ -440,6 +440,36 @@ func BenchmarkCreateUser(b *testing.B) {
 	}
 }
 
+func BenchmarkListUsers(b *testing.B) {
+	for _, size := range []int{1000, 100_000} {
+		s := newSender(b)
+		var c directory.Change
+		for n := range size {
+			name := fmt.Sprint("u", n)
+			c.People = append(c.People, directory.Person{
+				User: presence.UserID{Tenant: home, MRI: "8:" + name}, UserName: name, Source: directory.SCIM, SourceID: name,
+			})
+		}
+		filled, err := s.memory[home].Apply(c)
+		if err != nil {
+			b.Fatal(err)
+		}
+		s.memory[home] = filled
+		for _, page := range []struct {
+			name  string
+			start int
+		}{{"first", 1}, {"last", size - defaultPage + 1}, {"empty", size + 1}} {
+			b.Run(fmt.Sprintf("%d/%s", size, page.name), func(b *testing.B) {
+				for b.Loop() {
+					if w := s.send("GET", fmt.Sprint("/Users?startIndex=", page.start), ""); w.Code != http.StatusOK {
+						b.Fatal(w.Code, w.Body)
+					}
+				}
+			})
+		}
+	}
+}
+
 func FuzzRequests(f *testing.F) {
 	f.Add(`emails[type eq "work"].value eq "x" and not (title pr)`, patch(`{"op":"Add","path":"emails[type eq \"work\"].value","value":"a@b"}`))
 	f.Add(`userName eq "a\"b"`, patch(`{"op":"replace","value":{"members":[{"value":"x"}],"name.givenName":null}}`))
