@@ -3,6 +3,9 @@ package main
 import (
 	"fmt"
 	"io"
+	"reflect"
+	"strings"
+	"unicode"
 
 	"github.com/alecthomas/kong"
 
@@ -62,6 +65,38 @@ type commands struct {
 	Disconnect  operate.Disconnect  `cmd:"" group:"Clients" help:"Close a user's or an application's connections." detail:"--id closes a single one." example:"disconnect alice --reconnect"`
 	Devices     operate.Devices     `cmd:"" group:"Clients" help:"Show what a user's devices were last sent." detail:"It also shows the states that are still queued." example:"devices bob --about alice"`
 	Delivery    operate.Delivery    `cmd:"" group:"Clients" help:"Show who has acknowledged a user's change." detail:"It also shows which devices lag, and which do not receive the change." example:"delivery alice"`
+}
+
+// commandsFor returns a pointer to a struct with those fields of commands that are needed to parse args. Kong takes
+// longer to read the tags of all commands than most commands take to run.
+func commandsFor(args []string) any {
+	all := reflect.TypeFor[commands]()
+	version, _ := all.FieldByName("Version")
+	if len(args) == 1 && args[0] == "--version" {
+		return reflect.New(reflect.StructOf([]reflect.StructField{version})).Interface()
+	}
+	for field := range all.Fields() {
+		if _, isCommand := field.Tag.Lookup("cmd"); isCommand && len(args) > 0 && args[0] == commandName(field) {
+			return reflect.New(reflect.StructOf([]reflect.StructField{version, field})).Interface()
+		}
+	}
+	// The overview and the suggestions for a mistyped command need all of them.
+	return &commands{}
+}
+
+// commandName returns the name that kong gives to a field of commands.
+func commandName(field reflect.StructField) string {
+	if name := field.Tag.Get("name"); name != "" {
+		return name
+	}
+	var name strings.Builder
+	for i, letter := range field.Name {
+		if i > 0 && unicode.IsUpper(letter) {
+			name.WriteByte('-')
+		}
+		name.WriteRune(unicode.ToLower(letter))
+	}
+	return name.String()
 }
 
 // Completion is the command that prints a shell's completion.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"io"
-	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -14,22 +13,14 @@ import (
 	"rollcall/test/nodetest"
 )
 
-// parseCommand parses a command line into c. It tells kong only of the command that args[0] names, because a parser of
-// all commands takes 20 ms to build.
-func parseCommand(c *commands, args ...string) (*kong.Context, error) {
-	command := reflect.ValueOf(c).Elem().FieldByNameFunc(func(name string) bool { return strings.EqualFold(name, args[0]) })
-	return kong.Must(&struct{}{}, cli.FlagTypes(), kong.DynamicCommand(args[0], "", "", command.Addr().Interface())).Parse(args)
-}
-
-// execute runs a command line in this process, which saves the 50 ms of CPU time that the program takes to start. out
+// execute runs a command line in this process, which saves the CPU time that the program takes to start. out
 // gets only what the command prints to a writer that can be replaced. For anything else, run the program: see node.
 func execute(ctx context.Context, out io.Writer, args ...string) error {
 	return executeWithInput(ctx, "", out, args...)
 }
 
 func executeWithInput(ctx context.Context, input string, out io.Writer, args ...string) error {
-	var c commands
-	k, err := parseCommand(&c, args...)
+	k, err := kong.Must(commandsFor(args), cli.FlagTypes()).Parse(args)
 	if err != nil {
 		return err
 	}

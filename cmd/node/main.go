@@ -18,7 +18,8 @@ import (
 	"rollcall/cmd/serve"
 )
 
-func newParser(c *commands) *kong.Kong {
+// newParser takes a pointer to commands, or the result of commandsFor.
+func newParser(c any) *kong.Kong {
 	return kong.Must(c, append(cli.HelpOptions(), cli.FlagTypes(), adminapi.LocalNode(), kong.Name("rollcall"),
 		kong.Description("Rollcall is a presence service. Without arguments it runs a development node."))...)
 }
@@ -29,7 +30,7 @@ func main() {
 	if runUnparsed(args) {
 		return
 	}
-	parser := newParser(&commands{})
+	parser := newParser(commandsFor(args))
 	k, err := parser.Parse(args)
 	if err != nil {
 		cli.ExitOnUnknownCommand(parser, args)

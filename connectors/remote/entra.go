@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
 	"rollcall/connectors"
+	"rollcall/internal/lazy"
 )
 
 // This file signs a connector in to Microsoft Graph, as an application with a client secret.
@@ -30,12 +30,12 @@ func GlobalEntraApp() EntraApp {
 	return EntraApp{LoginURL: "https://login.microsoftonline.com", GraphURL: "https://graph.microsoft.com"}
 }
 
-var tenantPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9.-]*$`)
+var tenantPattern = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9.-]*$`)
 
 // Check validates the settings.
 func (a *EntraApp) Check() error {
 	var errs []error
-	if !tenantPattern.MatchString(a.Tenant) {
+	if !tenantPattern().MatchString(a.Tenant) {
 		errs = append(errs, connectors.Invalid("tenant", "must be the tenant's id or one of its domains"))
 	}
 	for _, setting := range [][2]string{{"login-url", a.LoginURL}, {"graph-url", a.GraphURL}} {

@@ -4,11 +4,12 @@ import (
 	"errors"
 	"math"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"rollcall/internal/lazy"
 )
 
 // Refusal is an error of a CheckRedirect function whose text is safe to show. Client.Do returns it unchanged.
@@ -78,11 +79,11 @@ func Denied(err error) bool {
 	return !throttled && (errors.As(err, new(*TokenError)) || HasStatus(err, http.StatusUnauthorized, http.StatusForbidden))
 }
 
-var codePattern = regexp.MustCompile(`^[\w.]{1,80}$`)
+var codePattern = lazy.Regexp(`^[\w.]{1,80}$`)
 
 // SafeCode returns a service's error code if it is one word, and otherwise "". Free text could quote a calendar.
 func SafeCode(code string) string {
-	if codePattern.MatchString(code) {
+	if codePattern().MatchString(code) {
 		return code
 	}
 	return ""

@@ -10,12 +10,13 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/oauth2"
 	"golang.org/x/sync/singleflight"
+
+	"rollcall/internal/lazy"
 )
 
 const (
@@ -112,14 +113,14 @@ func (t contextTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // entraCode matches the number by which Microsoft documents a failed sign-in.
-var entraCode = regexp.MustCompile(`AADSTS\d+`)
+var entraCode = lazy.Regexp(`AADSTS\d+`)
 
 // describeTokenError converts an error of package oauth2, which may quote the server's whole answer.
 func describeTokenError(err error) error {
 	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
 		var answer struct{ Error string }
 		_ = json.Unmarshal(e.Body, &answer) // The status is enough if the body is not JSON.
-		return newStatusError(e.Response, cmp.Or(string(entraCode.Find(e.Body)), answer.Error))
+		return newStatusError(e.Response, cmp.Or(string(entraCode().Find(e.Body)), answer.Error))
 	}
 	if _, ok := errors.AsType[*url.Error](err); ok {
 		return describe(err)

@@ -2,8 +2,9 @@ package sip
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
+
+	"rollcall/internal/lazy"
 )
 
 // The largest numbers of digits in an extension that stands alone, and in a whole telephone number (E.164).
@@ -14,15 +15,15 @@ const (
 
 var (
 	// markedExtension matches "+1 212 555 0100 x201", "ext. 201" and "tel:+12125550100;ext=201".
-	markedExtension = regexp.MustCompile(`(?i)^(.*[^\pL]|)(?:x|ext|extn|extension|dw|durchwahl|poste)[.:= ]*(\d{1,15})\D*$`)
-	sipAddress      = regexp.MustCompile(`(?i)^sips?:([\w.+*-]{1,64})(?:@.*)?$`)
+	markedExtension = lazy.Regexp(`(?i)^(.*[^\pL]|)(?:x|ext|extn|extension|dw|durchwahl|poste)[.:= ]*(\d{1,15})\D*$`)
+	sipAddress      = lazy.Regexp(`(?i)^sips?:([\w.+*-]{1,64})(?:@.*)?$`)
 	// numberSeparator matches what stands between two numbers. A slash is left out, because it often follows an area code.
-	numberSeparator = regexp.MustCompile(`(?i)[,;|]| or | oder `)
+	numberSeparator = lazy.Regexp(`(?i)[,;|]| or | oder `)
 	// extensionJoint matches a separator before a marked extension, as in "555 0100, ext. 201".
-	extensionJoint = regexp.MustCompile(`(?i)[,;] *(x|ext|dw|durchwahl|poste)`)
-	prefixSyntax   = regexp.MustCompile(`^(?:\+|00)[1-9][\d ()./-]*(?:= *(\+?\d*))?$`)
+	extensionJoint = lazy.Regexp(`(?i)[,;] *(x|ext|dw|durchwahl|poste)`)
+	prefixSyntax   = lazy.Regexp(`^(?:\+|00)[1-9][\d ()./-]*(?:= *(\+?\d*))?$`)
 	// countryCode matches the country code at the start of an international number. Codes that are not listed have three digits.
-	countryCode = regexp.MustCompile(`^(?:[17]|2[07]|3[0-469]|4[013-9]|5[1-8]|6[0-6]|8[1246]|9[0-58]|\d{0,3})`)
+	countryCode = lazy.Regexp(`^(?:[17]|2[07]|3[0-469]|4[013-9]|5[1-8]|6[0-6]|8[1246]|9[0-58]|\d{0,3})`)
 )
 
 // number is a telephone number without punctuation.
@@ -37,7 +38,7 @@ func parseNumber(text string) number {
 	var n number
 	if first >= 0 && text[first] == '+' || strings.HasPrefix(digits, "00") {
 		digits = strings.TrimLeft(digits, "0")
-		n.country = countryCode.FindString(digits)
+		n.country = countryCode().FindString(digits)
 	}
 	n.national = strings.TrimLeft(digits[len(n.country):], "0")
 	return n
@@ -59,7 +60,7 @@ type prefix struct {
 }
 
 func parsePrefix(text string) (prefix, error) {
-	m := prefixSyntax.FindStringSubmatch(strings.TrimSpace(text))
+	m := prefixSyntax().FindStringSubmatch(strings.TrimSpace(text))
 	if m == nil {
 		return prefix{}, fmt.Errorf(`%q is not the start of an international number, such as "+49 30 123456" or "+49 40 98765 = 7"`, text)
 	}
@@ -84,7 +85,7 @@ type numberPlan []prefix
 // extension returns the extension in a directory's phone field, or "" if there is none. If the field has several
 // numbers, the first one that has an extension is used.
 func (plan numberPlan) extension(phone string) string {
-	for _, text := range numberSeparator.Split(extensionJoint.ReplaceAllString(phone, " $1"), -1) {
+	for _, text := range numberSeparator().Split(extensionJoint().ReplaceAllString(phone, " $1"), -1) {
 		if extension := plan.extensionOfNumber(strings.TrimSpace(text)); extension != "" {
 			return extension
 		}
@@ -93,10 +94,10 @@ func (plan numberPlan) extension(phone string) string {
 }
 
 func (plan numberPlan) extensionOfNumber(text string) string {
-	if m := sipAddress.FindStringSubmatch(text); m != nil {
+	if m := sipAddress().FindStringSubmatch(text); m != nil {
 		return m[1]
 	}
-	if m := markedExtension.FindStringSubmatch(text); m != nil {
+	if m := markedExtension().FindStringSubmatch(text); m != nil {
 		if len(plan) == 0 || digitsOf(m[1]) == "" {
 			return m[2]
 		}

@@ -14,13 +14,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"rollcall/connectors"
 	"rollcall/internal/files"
+	"rollcall/internal/lazy"
 )
 
 // Type is the connector type "sip".
@@ -43,9 +43,9 @@ type Connector struct {
 }
 
 var (
-	hostSyntax     = regexp.MustCompile(`^[\w.-]+$`)
-	userSyntax     = regexp.MustCompile(`^[\w.!~*'()&=+$-]+$`)
-	authUserSyntax = regexp.MustCompile(`^[\w.!~*'()&=+$@/-]*$`)
+	hostSyntax     = lazy.Regexp(`^[\w.-]+$`)
+	userSyntax     = lazy.Regexp(`^[\w.!~*'()&=+$-]+$`)
+	authUserSyntax = lazy.Regexp(`^[\w.!~*'()&=+$@/-]*$`)
 )
 
 // Check validates the settings.
@@ -53,10 +53,10 @@ func (c *Connector) Check() error {
 	_, linkErr := c.linkConfig()
 	_, planErr := c.numberPlan()
 	errs := []error{linkErr, planErr}
-	if !userSyntax.MatchString(c.User) {
+	if !userSyntax().MatchString(c.User) {
 		errs = append(errs, connectors.Invalid("user", "%q is not the user part of a SIP address; what follows an @ belongs in the setting domain", c.User))
 	}
-	if !authUserSyntax.MatchString(c.AuthUser) {
+	if !authUserSyntax().MatchString(c.AuthUser) {
 		errs = append(errs, connectors.Invalid("auth-user", "%q contains a character that SIP does not allow", c.AuthUser))
 	}
 	if c.MaxCall < time.Minute {
@@ -108,7 +108,7 @@ func (c *Connector) linkConfig() (linkConfig, error) {
 
 func validHost(host string) bool {
 	_, err := netip.ParseAddr(host)
-	return err == nil || hostSyntax.MatchString(host)
+	return err == nil || hostSyntax().MatchString(host)
 }
 
 func readAuthorities(path string) (*x509.CertPool, error) {

@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"rollcall/directory"
+	"rollcall/internal/lazy"
 	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -34,11 +34,11 @@ var placeholders = []string{
 func isFailedLookup(cell string) bool { cell = trim(cell); return cell == "#N/A" || cell == "#NV" }
 
 // spreadsheetError matches what a spreadsheet shows in place of a formula's result.
-var spreadsheetError = regexp.MustCompile(`^(#(REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!|ERROR!|BEZUG!|WERT!|ZAHL!|ÜBERLAUF!|##+)|(Err|Fehler):\d{3})$`)
+var spreadsheetError = lazy.Regexp(`^(#(REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!|ERROR!|BEZUG!|WERT!|ZAHL!|ÜBERLAUF!|##+)|(Err|Fehler):\d{3})$`)
 
 // checkNoError refuses a spreadsheet's error value.
 func checkNoError(value string) error {
-	if value != "" && strings.ContainsAny(value[:1], "#EF") && spreadsheetError.MatchString(value) {
+	if value != "" && strings.ContainsAny(value[:1], "#EF") && spreadsheetError().MatchString(value) {
 		return fmt.Errorf("%.32s is a spreadsheet's error: mend the cell", value)
 	}
 	return nil
@@ -84,12 +84,12 @@ var (
 	// formula matches the places where a spreadsheet could see the start of a formula: the start of a cell, and the
 	// text after a comma or semicolon. A spreadsheet that expects a different separator than the file has would begin a
 	// new cell there.
-	formula        = regexp.MustCompile(`(^|[;,])('*[\s"]*[=+@-])`)
-	guardedFormula = regexp.MustCompile(`(^|[;,])'('*[\s"]*[=+@-])`)
+	formula        = lazy.Regexp(`(^|[;,])('*[\s"]*[=+@-])`)
+	guardedFormula = lazy.Regexp(`(^|[;,])'('*[\s"]*[=+@-])`)
 	// number matches text that a spreadsheet would turn into a number, a date or a time.
-	number = regexp.MustCompile(`^'*[(.]?\d[\d\s.,:/()%-]*([eE][+-]?\d+)?$`)
+	number = lazy.Regexp(`^'*[(.]?\d[\d\s.,:/()%-]*([eE][+-]?\d+)?$`)
 	// rounded matches a long number that a spreadsheet has saved in scientific notation.
-	rounded = regexp.MustCompile(`^\d[.,]\d+E\+\d+$`)
+	rounded = lazy.Regexp(`^\d[.,]\d+E\+\d+$`)
 )
 
 // guard adds the apostrophes that make a spreadsheet keep a value as text. unguard removes them.
@@ -99,9 +99,9 @@ func guard(value string) string {
 	}
 	text := value
 	if strings.ContainsAny(value, "=+@-") {
-		text = formula.ReplaceAllString(value, "$1'$2")
+		text = formula().ReplaceAllString(value, "$1'$2")
 	}
-	if number.MatchString(value) {
+	if number().MatchString(value) {
 		return "'" + text
 	}
 	return text
@@ -121,7 +121,7 @@ func unguard(cell string) string {
 	if cell[0] == '\'' && isReserved(cell) {
 		return cell[1:]
 	}
-	if cell = guardedFormula.ReplaceAllString(cell, "$1$2"); cell[0] == '\'' && number.MatchString(cell) {
+	if cell = guardedFormula().ReplaceAllString(cell, "$1$2"); cell[0] == '\'' && number().MatchString(cell) {
 		return cell[1:]
 	}
 	return cell
@@ -129,7 +129,7 @@ func unguard(cell string) string {
 
 // checkNotRounded refuses a number whose last digits a spreadsheet has dropped.
 func checkNotRounded(value string) error {
-	if strings.Contains(value, "E+") && rounded.MatchString(value) {
+	if strings.Contains(value, "E+") && rounded().MatchString(value) {
 		return fmt.Errorf("a spreadsheet has rounded this number to %.32s: format the column as text and enter it again", value)
 	}
 	return nil
@@ -144,14 +144,14 @@ func address(value string) string {
 }
 
 // workerStatus matches what Workday adds to a name. Colleagues must not read it there.
-var workerStatus = regexp.MustCompile(`( \((On Leave|Terminated|Retired|Contract Ended)\)| \[C\])+$`)
+var workerStatus = lazy.Regexp(`( \((On Leave|Terminated|Retired|Contract Ended)\)| \[C\])+$`)
 
 // describedZone matches a time zone as Workday writes it: "GMT-08:00 Pacific Time (Los Angeles)".
-var describedZone = regexp.MustCompile(`^GMT([+-]\d\d:\d\d)? [^(]+\(([^)]+)\)$`)
+var describedZone = lazy.Regexp(`^GMT([+-]\d\d:\d\d)? [^(]+\(([^)]+)\)$`)
 
 // zoneOfCity returns the name of the time zone whose city a description has. It returns any other value unchanged.
 func zoneOfCity(value string) string {
-	m := describedZone.FindStringSubmatch(value)
+	m := describedZone().FindStringSubmatch(value)
 	if m == nil {
 		return value
 	}
@@ -164,13 +164,13 @@ func zoneOfCity(value string) string {
 }
 
 // joined matches the plus sign with which Microsoft 365 joins addresses. A plus sign may also be part of an address.
-var joined = regexp.MustCompile(`\+([A-Za-z0-9]+:)`)
+var joined = lazy.Regexp(`\+([A-Za-z0-9]+:)`)
 
 // addresses returns the mail addresses in a list such as proxyAddresses, which has other kinds of address too, and the
 // one that is marked as the primary one.
 func addresses(value string) (list []string, primary string) {
 	if strings.Contains(value, "+") {
-		value = joined.ReplaceAllString(value, ";$1")
+		value = joined().ReplaceAllString(value, ";$1")
 	}
 	for one := range strings.FieldsFuncSeq(value, func(r rune) bool { return strings.ContainsRune(`;,|[]"`, r) || unicode.IsSpace(r) }) {
 		kind, rest, _ := strings.Cut(one, ":")

@@ -1,11 +1,11 @@
 package csvfile
 
 import (
-	"regexp"
 	"strings"
 	"unicode"
 
 	"rollcall/directory"
+	"rollcall/internal/lazy"
 )
 
 // The fields that code refers to. Operators use the names of all fields in Options.Columns.
@@ -117,13 +117,13 @@ const (
 var expiryHeaders = []string{"accountexpires", "accountexpirationdate", headerShadow}
 
 // remark matches what exports add to a header, such as [Required].
-var remark = regexp.MustCompile(`\[[^\]]*\]|\([^)]*\)`)
+var remark = lazy.Regexp(`\[[^\]]*\]|\([^)]*\)`)
 
 // numberSign matches a # after a word. One at the start marks a line as a comment.
-var numberSign = regexp.MustCompile(`(\pL\W*)#`)
+var numberSign = lazy.Regexp(`(\pL\W*)#`)
 
 // otherKind matches the remarks that make another column of one, so that "Phone (home)" is not taken for the phone.
-var otherKind = regexp.MustCompile(`home|priv|person(al\b|lich)|hause|fax|mobil|emergency|notfall|recovery`)
+var otherKind = lazy.Regexp(`home|priv|person(al\b|lich)|hause|fax|mobil|emergency|notfall|recovery`)
 
 // headerKey reduces a header to its letters and digits, in lower case and without accents, remarks and Okta's prefixes.
 // The sign # counts as a word, because "Employee #" is not the column Employee.
@@ -136,9 +136,9 @@ func headerKey(header string) string {
 			return -1
 		}, text)
 	}
-	header = numberSign.ReplaceAllString(directory.Fold(trim(header)), "${1}number")
-	header = remark.ReplaceAllStringFunc(header, func(text string) string {
-		if otherKind.MatchString(text) {
+	header = numberSign().ReplaceAllString(directory.Fold(trim(header)), "${1}number")
+	header = remark().ReplaceAllStringFunc(header, func(text string) string {
+		if otherKind().MatchString(text) {
 			return text
 		}
 		return ""

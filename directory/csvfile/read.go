@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"rollcall/directory"
 	"rollcall/directory/intake"
+	"rollcall/internal/lazy"
 	"rollcall/internal/parse"
 	"rollcall/presence"
 )
@@ -365,11 +365,11 @@ func (r *reader) readFields(one *row, cells []string) (faults []error) {
 }
 
 // damage matches the traces of an earlier conversion: a lost letter, or UTF-8 that was read as Windows-1252.
-var damage = regexp.MustCompile(`\x{fffd}|\?[\pL?]|\pL\?|[ÃÅÐÑ][\x{80}-\x{bf}ŸœŠ–‚]`)
+var damage = lazy.Regexp(`\x{fffd}|\?[\pL?]|\pL\?|[ÃÅÐÑ][\x{80}-\x{bf}ŸœŠ–‚]`)
 
 // isDamaged reports whether a name was garbled before it came into the file.
 func isDamaged(name string) bool {
-	return strings.ContainsAny(name, "?\ufffdÃÅÐÑ") && damage.MatchString(name)
+	return strings.ContainsAny(name, "?\ufffdÃÅÐÑ") && damage().MatchString(name)
 }
 
 // isPerson reports whether an objectClass, or a list of them, is that of a person.
@@ -407,7 +407,7 @@ func (r *reader) readField(one *row, f field, headerKey, value string) (err erro
 		value = address(value)
 	case fieldDisplayName:
 		if headerKey == headerWorker {
-			value = workerStatus.ReplaceAllString(value, "")
+			value = workerStatus().ReplaceAllString(value, "")
 		}
 	case fieldTimeZone:
 		value = zoneOfCity(value)

@@ -2,12 +2,12 @@ package csvfile
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"rollcall/directory"
+	"rollcall/internal/lazy"
 )
 
 // status is what the status columns of a row say. Of several, the greatest counts.
@@ -49,7 +49,7 @@ var (
 
 	oneWord = strings.NewReplacer(" ", "_", "-", "_")
 	// statusCode matches the letter that payroll systems put before a status, as in "T - Terminated".
-	statusCode = regexp.MustCompile(`^[A-Z] - `)
+	statusCode = lazy.Regexp(`^[A-Z] - `)
 )
 
 func wordsOf(lists map[status]string) map[string]status {
@@ -64,7 +64,7 @@ func wordsOf(lists map[status]string) map[string]status {
 
 func statusWord(value string) string {
 	if strings.Contains(value, " - ") {
-		value = statusCode.ReplaceAllString(value, "")
+		value = statusCode().ReplaceAllString(value, "")
 	}
 	return oneWord.Replace(directory.Fold(value))
 }

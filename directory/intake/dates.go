@@ -3,13 +3,13 @@ package intake
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"rollcall/directory"
+	"rollcall/internal/lazy"
 	"rollcall/internal/parse"
 )
 
@@ -25,12 +25,12 @@ var (
 		"aug august", "sep sept september", "oct october okt oktober", "nov november", "dec december dez dezember",
 	}
 
-	weekday     = regexp.MustCompile(`^([a-z]+(day|tag|woch)|mon|tue|wed|thu|fri|sat|sun),? `)
-	timeOfDay   = regexp.MustCompile(`[ t,]+(\d\d?):(\d\d)(?::(\d\d)(?:[.,]\d+)?)?(?: ?([ap])m)? ?(z|utc|gmt|[+-]\d\d(?::?\d\d)?)?$`)
-	offsetOfDay = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(z|[+-]\d\d:\d\d)$`)
-	serialDay   = regexp.MustCompile(`^\d{5}([.,]\d+)?$`)
-	compactDay  = regexp.MustCompile(`^(\d{4})()(\d\d)(\d\d)$`)
-	writtenDay  = regexp.MustCompile(`^(\d+|[a-z]+)(?:st|nd|rd|th)?([-./ ])\s*(\d+|[a-z]+)(?:st|nd|rd|th)?[-./, ]+(\d+)$`)
+	weekday     = lazy.Regexp(`^([a-z]+(day|tag|woch)|mon|tue|wed|thu|fri|sat|sun),? `)
+	timeOfDay   = lazy.Regexp(`[ t,]+(\d\d?):(\d\d)(?::(\d\d)(?:[.,]\d+)?)?(?: ?([ap])m)? ?(z|utc|gmt|[+-]\d\d(?::?\d\d)?)?$`)
+	offsetOfDay = lazy.Regexp(`^(\d{4}-\d\d-\d\d)(z|[+-]\d\d:\d\d)$`)
+	serialDay   = lazy.Regexp(`^\d{5}([.,]\d+)?$`)
+	compactDay  = lazy.Regexp(`^(\d{4})()(\d\d)(\d\d)$`)
+	writtenDay  = lazy.Regexp(`^(\d+|[a-z]+)(?:st|nd|rd|th)?([-./ ])\s*(\d+|[a-z]+)(?:st|nd|rd|th)?[-./, ]+(\d+)$`)
 
 	errNoDate = errors.New("is not a date: write it as 2027-03-31")
 )
@@ -66,10 +66,10 @@ func ParseDate(value string) (Date, error) {
 		}
 		return Date{}, nil
 	}
-	if serialDay.MatchString(value) { // spreadsheets count from 1900 or from 1904
+	if serialDay().MatchString(value) { // spreadsheets count from 1900 or from 1904
 		return Date{}, errors.New("is not a date, but may be a spreadsheet's number for one: format the column as dates")
 	}
-	day, clock, offset, err := cutTime(weekday.ReplaceAllString(value, ""))
+	day, clock, offset, err := cutTime(weekday().ReplaceAllString(value, ""))
 	if err != nil {
 		return Date{}, err
 	}
@@ -87,11 +87,11 @@ func ParseDate(value string) (Date, error) {
 
 // cutTime splits a value into its day, the time on the clock, and its offset, which may be nil.
 func cutTime(value string) (day string, clock time.Duration, offset *time.Location, err error) {
-	if m := offsetOfDay.FindStringSubmatch(value); m != nil {
+	if m := offsetOfDay().FindStringSubmatch(value); m != nil {
 		offset, err = parseOffset(m[2])
 		return m[1], 0, offset, err
 	}
-	m := timeOfDay.FindStringSubmatch(value)
+	m := timeOfDay().FindStringSubmatch(value)
 	if m == nil {
 		return value, 0, nil, nil
 	}
@@ -126,9 +126,9 @@ func parseOffset(text string) (*time.Location, error) {
 
 // parseDay reads a day without a time.
 func parseDay(text string) (d Date, err error) {
-	m := writtenDay.FindStringSubmatch(text)
+	m := writtenDay().FindStringSubmatch(text)
 	if m == nil {
-		m = compactDay.FindStringSubmatch(text)
+		m = compactDay().FindStringSubmatch(text)
 	}
 	if m == nil {
 		return d, errNoDate

@@ -8,9 +8,10 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
+
+	"rollcall/internal/lazy"
 )
 
 // Role is a set of rights. Each role includes the rights of the roles before it.
@@ -56,7 +57,7 @@ type Token struct {
 	Secret string
 }
 
-var validName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@-]{0,39}$`)
+var validName = lazy.Regexp(`^[\pL\pN][\pL\pN._@-]{0,39}$`)
 
 // Parse parses a line of the form "TOKEN" or "NAME ROLE TOKEN". It does not judge the token itself.
 func Parse(line string) (Token, error) {
@@ -72,7 +73,7 @@ func Parse(line string) (Token, error) {
 	switch {
 	case role == Anyone || !slices.Contains(ascending, role):
 		return Token{}, errors.New("is not NAME ROLE TOKEN with the role read, helpdesk or full")
-	case !validName.MatchString(fields[0]):
+	case !validName().MatchString(fields[0]):
 		return Token{}, errors.New("is not NAME ROLE TOKEN with a name of up to 40 letters, digits and . _ @ -")
 	}
 	return Token{Caller{fields[0], role}, fields[last]}, nil

@@ -5,11 +5,12 @@ import (
 	"maps"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"rollcall/internal/lazy"
 )
 
 // This file replaces personal data in a bug report with aliases.
@@ -31,7 +32,7 @@ func newAliases() *Aliases { return &Aliases{map[string]string{}, map[string]int
 // Of returns the alias of value, such as "user-1". kind is used only the first time that a value is seen.
 func (a *Aliases) Of(kind, value string) string {
 	value = strings.TrimPrefix(strings.TrimPrefix(value, "8:orgid:"), "28:")
-	if wholeGUID.MatchString(value) {
+	if wholeGUID().MatchString(value) {
 		value = strings.ToLower(value)
 	}
 	if value != "" && a.given[value] == "" {
@@ -50,7 +51,7 @@ func (a *Aliases) Same(name, user string) {
 
 // ID returns the alias for a whole value: an ID with or without a tenant, an address, or any other text.
 func (a *Aliases) ID(kind, value string) string {
-	if tenant, rest, ok := strings.Cut(value, "/"); ok && wholeGUID.MatchString(tenant) {
+	if tenant, rest, ok := strings.Cut(value, "/"); ok && wholeGUID().MatchString(tenant) {
 		return a.Of("tenant", tenant) + "/" + a.Of(kind, rest)
 	}
 	if alias, ok := a.address(value); ok {
@@ -82,10 +83,10 @@ func (a *Aliases) address(s string) (string, bool) {
 const guid = `[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`
 
 var (
-	wholeGUID = regexp.MustCompile(`^` + guid + `$`)
+	wholeGUID = lazy.Regexp(`^` + guid + `$`)
 
 	// The patterns also match a quotation or GUID that was cut off by a length limit.
-	sensitive = regexp.MustCompile(strings.Join([]string{
+	sensitive = lazy.Regexp(strings.Join([]string{
 		`(?P<quoted>"(?:[^"\\]|\\.)*"?)`,
 		`(?P<url>\b[a-z]+://[^\s"]*[^\s":,;.)])`,
 		`(?P<user>(?:` + guid + `/\d+:|\b8:orgid:|\b28:` + guid + `)(?:[\w:.@+-]*\w)?)`,
@@ -104,9 +105,9 @@ func (a *Aliases) Text(s string) string {
 	}
 	var b strings.Builder
 	end := 0
-	for _, m := range sensitive.FindAllStringSubmatchIndex(s, -1) {
+	for _, m := range sensitive().FindAllStringSubmatchIndex(s, -1) {
 		group := 1 + slices.Index(m[2:], m[0])/2
-		b.WriteString(s[end:m[0]] + a.replace(sensitive.SubexpNames()[group], s[m[0]:m[1]]))
+		b.WriteString(s[end:m[0]] + a.replace(sensitive().SubexpNames()[group], s[m[0]:m[1]]))
 		end = m[1]
 	}
 	return b.String() + s[end:]
@@ -156,7 +157,7 @@ var readable = strings.Fields(`level msg error err why text at route type panic 
 
 var (
 	kindOf    = map[string]string{"user": "user", "caller": "user", "viewer": "user", "tenant": "tenant"}
-	arguments = regexp.MustCompile(`(?m)\([^()\n]*\)$`)
+	arguments = lazy.Regexp(`(?m)\([^()\n]*\)$`)
 )
 
 // Line redacts one decoded log line in place.
@@ -172,7 +173,7 @@ func (a *Aliases) Line(line map[string]any) {
 		case field == "time":
 			return s
 		case field == "stack":
-			return arguments.ReplaceAllString(s, "(...)")
+			return arguments().ReplaceAllString(s, "(...)")
 		case field == "error" && strings.HasPrefix(msg, "a token was refused"): // replace it whole: it contains unquoted claims
 		case slices.Contains(readable, field), field == "reason" && strings.HasPrefix(s, "runtime error:"):
 			return a.Text(s)
