@@ -188,11 +188,12 @@ func (r *run) publisher(ctx context.Context, l load) (func(), error) {
 	c := r.client
 	over := c.conns[:r.users+1]
 	if s := r.server; s.post != nil && (l.hot || s.postsAll) {
-		n := len(c.conns)
-		if err := c.connect(ctx, l.posters(), func() protocol { return s.post }); err != nil {
+		n := r.users + 1
+		missing := max(n+l.posters()-len(c.conns), 0)
+		if err := c.connect(ctx, missing, func() protocol { return s.post }); err != nil {
 			return nil, err
 		}
-		over = c.conns[n:]
+		over = c.conns[n : n+l.posters()]
 	}
 	random := rand.New(rand.NewPCG(2, 2))
 	order, turn, due := random.Perm(r.users), 0, time.Now()
