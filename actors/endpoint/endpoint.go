@@ -213,8 +213,8 @@ func (e *endpoint) onUpdate(u *Update) {
 		return
 	}
 	w := &e.watches.list[i]
-	if e.client.attention == quiet && w.version() == 0 {
-		// The client waits for this first state.
+	if e.client.attention == quiet && (w.version() == 0 || u.Publisher == e.key.User) {
+		// The client waits for a first state, and a hidden page shows its own user's state in its title and icon.
 		e.client.unwritten = true
 	}
 	if e.mask != nil {

@@ -65,6 +65,9 @@ test('a hidden page gets no updates, is current on return, and tells at once who
   await expect(alice.page.getByRole('alert')).toHaveText(`${name} is available`, SOON);
   await expect.poll(() => wire.quiet, 'nobody is awaited any more').toBe(true);
 
+  await application.publish('a11ce000-6c1f-4f0e-a9be-000000000001', { availability: 'Busy', activity: 'InACall' });
+  await expect(alice.page).toHaveTitle(/In a call/, SOON);
+
   const second = await open('alice&simulate=no#everybody', { beside: alice });
   await expect.poll(() => wire.quiet, 'another tab is visible').toBe(false);
   await second.page.close();
