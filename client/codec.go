@@ -64,6 +64,7 @@ type jsonOut struct {
 	Ack      uint64 `json:"ack,omitempty"`
 	LazyAcks bool   `json:"lazyAcks,omitempty"`
 	Seq      uint64 `json:"seq,omitempty"`
+	Quiet    bool   `json:"quiet,omitempty"`
 	Active   *bool  `json:"active,omitempty"`
 	Asleep   bool   `json:"asleep,omitempty"`
 
@@ -133,7 +134,7 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 	case *messages.ClientFrame_Ack:
 		o.Type, o.Seq = "ack", x.Ack.Seq
 	case *messages.ClientFrame_Ping:
-		o.Type, o.Seq = "ping", x.Ping.GetSeq()
+		o.Type, o.Seq, o.Quiet = "ping", x.Ping.GetSeq(), x.Ping.GetQuiet()
 	case *messages.ClientFrame_Activity:
 		o.Type, o.Active, o.Asleep = "activity", &x.Activity.Active, x.Activity.Asleep
 	case *messages.ClientFrame_Token:
@@ -239,7 +240,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 			Code: in.Code, Text: in.Message, RetryAfterMs: in.RetryAfterMs, Users: in.Users,
 		}}
 	case "pong":
-		f.Frame = &messages.ServerFrame_Pong{Pong: &messages.Pong{}}
+		f.Frame = &messages.ServerFrame_Pong{Pong: &messages.Pong{PingAfterMs: in.PingAfterMs}}
 	case "notice":
 		f.Frame = &messages.ServerFrame_Notice{Notice: &messages.Notice{
 			Code: in.Code, AfterMs: in.AfterMs, Url: in.URL, DelayMs: in.DelayMs,

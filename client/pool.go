@@ -28,6 +28,7 @@ type pool struct {
 	stop    context.CancelFunc      // ends all connections and the delivery to the caller
 	wg      sync.WaitGroup
 	user    atomic.Pointer[presence.UserID] // the user named in the first welcome
+	quiet   atomic.Bool                     // what SetQuiet has said last
 
 	lists   sync.Mutex // guards members and the assignment of users to them; acquired before a member's mu
 	members []*Client

@@ -73,7 +73,8 @@ func (l *link) next(now time.Time) ([]byte, time.Duration, error) {
 	if !now.Before(wake) || now.Sub(l.heardWall) >= l.conn.LongestSilence() {
 		return nil, 0, ErrSilent
 	}
-	for _, source := range []func(time.Time) ([]byte, time.Time, error){l.nextAck, l.nextRequest, l.nextPing} {
+	// A quiet ping goes before the device's publish, so that the node stores both in one write.
+	for _, source := range []func(time.Time) ([]byte, time.Time, error){l.nextAck, l.nextPing, l.nextRequest} {
 		b, due, err := source(now)
 		if b != nil || err != nil {
 			return b, 0, err
@@ -152,6 +153,7 @@ func (l *link) complete(k *call, now time.Time) {
 }
 
 func (l *link) nextPing(now time.Time) ([]byte, time.Time, error) {
+	l.conn.Quiet = l.c.quiet.Load()
 	due, wanted := l.conn.PingDue()
 	if !wanted || due.After(now) {
 		return nil, due, nil

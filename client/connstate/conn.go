@@ -1,6 +1,7 @@
 package connstate
 
 import (
+	"slices"
 	"time"
 
 	"rollcall/internal/clientrules"
@@ -37,6 +38,9 @@ const (
 // defaultNodePing is the longest time between two frames of a node that has not announced it.
 const defaultNodePing = 25 * time.Second
 
+// shortestLook is the time after which a client that has looked again says that it is quiet, at the earliest.
+const shortestLook = clientrules.PingAfter
+
 // ackRate is a little below the node's limit of 20 acknowledgements a second.
 var ackRate = limit.Rate{Count: 18, Per: time.Second, Burst: 9}
 
@@ -58,7 +62,8 @@ type Conn struct {
 	pings    Pings
 	nodePing time.Duration // the longest time between two frames of the node
 
-	saidQuiet bool // what the last ping has said
+	saidQuiet bool      // what the last ping has said
+	lookedAt  time.Time // when a ping has last ended a quiet time
 	// The silences after which to ping, as the welcome has announced them.
 	activeAfter, idleAfter time.Duration
 }
@@ -169,12 +174,17 @@ func (c *Conn) AcksInPings() bool { return c.lazy && c.pings.After > 0 }
 
 // PingDue returns when to call Ping, or false while the last ping has no answer.
 func (c *Conn) PingDue() (time.Time, bool) {
-	if c.Quiet != c.saidQuiet {
-		// The node must learn of that now.
+	switch {
+	case c.saidQuiet && !c.Quiet:
+		// Somebody looks at old states.
 		return c.pings.Heard, true
-	}
-	if !c.pings.Pinged.IsZero() {
+	case !c.pings.Pinged.IsZero():
 		return time.Time{}, false
+	case c.Quiet && !c.saidQuiet && c.lookedAt.IsZero():
+		return c.pings.Heard, true
+	case c.Quiet && !c.saidQuiet:
+		// This ping counts against the node's frame rate, which many glances must not use up.
+		return slices.MinFunc([]time.Time{c.lookedAt.Add(shortestLook), c.pings.PingAt()}, time.Time.Compare), true
 	}
 	return c.pings.PingAt(), true
 }
@@ -183,6 +193,9 @@ func (c *Conn) PingDue() (time.Time, bool) {
 func (c *Conn) Ping(now time.Time) *messages.ClientFrame {
 	if c.pings.Pinged.IsZero() {
 		c.pings.Pinged = now
+	}
+	if c.saidQuiet && !c.Quiet {
+		c.lookedAt = now
 	}
 	c.saidQuiet = c.Quiet
 	c.chooseInterval()
