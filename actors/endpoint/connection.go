@@ -22,6 +22,7 @@ type connection struct {
 	device      presence.Device
 	unwritten   bool // conn has queued output that needs a Flush
 	pongOwed    bool // the next write ends with a pong
+	backlog     bool // the last write has left updates behind a full window, which follow even if the client is quiet
 	attention   attention
 	sentAway    bool          // the node's shutdown has ended the connection
 	lostBy      online.Cause  // why the last connection ended

@@ -285,6 +285,7 @@ func (e *endpoint) Flushed() {
 				e.due = 0
 			}
 		}
+		e.client.backlog = e.queue.Len() > 0
 		if e.client.pongOwed {
 			e.client.queuePong()
 		}

@@ -62,9 +62,7 @@ func (c *connection) check(now time.Time) {
 		// The client pings by itself.
 		c.checkAt = e.gw.onBeat(heard.Add(longest))
 	}
-	if now.Unix() >= e.watches.renewAt {
-		e.watches.renew(now)
-	}
+	e.watches.renewIfDue(now)
 }
 
 // longestSilence returns the longest time between two frames of a client that keeps the rules, as the SDKs do. It is below

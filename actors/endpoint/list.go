@@ -208,8 +208,11 @@ func (ws *endpointWatches) listRequest(withoutList bool) *messages.Subscribe {
 	return &messages.Subscribe{Endpoint: e.key.ID, Gateway: e.gw.Node.Name, Attached: e.client.openedAt, WithoutList: withoutList}
 }
 
-// renew extends the lease of the stored watch list without waiting for an answer.
-func (ws *endpointWatches) renew(now time.Time) {
+// renewIfDue extends the lease of the stored watch list without waiting for an answer.
+func (ws *endpointWatches) renewIfDue(now time.Time) {
+	if now.Unix() < ws.renewAt {
+		return
+	}
 	e := ws.endpoint
 	if e.gw.Node.Tell(mailbox.User(e.key.User), ws.listRequest(ws.unstored)) != nil {
 		e.gw.Metrics.Dropped.Inc() // the next heartbeat tries again

@@ -75,7 +75,9 @@ func (c *connection) onPing(m attentionPing) {
 	}
 	c.owePong()
 	if !c.silent() {
+		// The ping takes the place of the heartbeat, which never comes while a quiet client goes on pinging.
 		c.checkAt = e.gw.onBeat(now.Add(c.longestSilence()))
+		e.watches.renewIfDue(now)
 	}
 }
 
@@ -108,7 +110,7 @@ func (c *connection) beat(now time.Time) {
 
 // holdsUpdates reports whether the queued updates wait for the next pong.
 func (e *endpoint) holdsUpdates() bool {
-	return e.client.attention == quiet && e.queue.Bytes() <= e.limits.QueueBytes/maxHeldShare
+	return e.client.attention == quiet && !e.client.backlog && e.queue.Bytes() <= e.limits.QueueBytes/maxHeldShare
 }
 
 // statesQuiet reports whether the endpoint's statement asks the owner to wait longer. An owner of release 1.1.0 would not.

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	. "rollcall/actors/actortest"
+	"rollcall/actors/env"
 	"rollcall/actors/online"
+	"rollcall/actors/trouter"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -172,6 +174,40 @@ func TestTheNodeDoesNotPingAClientThatPingsAsItWasTold(t *testing.T) {
 		}
 		if alice.Pinged() != 0 {
 			t.Errorf("%d pings", alice.Pinged())
+		}
+	})
+}
+
+func TestFirstStatesBehindAFullWindowAreNotHeld(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		bob := w.Connect(Bob, "tab")
+		goQuiet(t, bob)
+		bob.Lag = time.Second
+		var last presence.UserID
+		for i := range trouter.MaxWindow + 1 {
+			last = UserAt(Bob.Tenant, fmt.Sprint("u", i))
+			bob.Add(last)
+			Wait(10 * time.Millisecond)
+		}
+		Wait(2 * time.Second)
+		if _, version := bob.Get(last); version == 0 {
+			t.Error("the last first state waits for the heartbeat")
+		}
+	})
+}
+
+func TestAQuietClientThatPingsKeepsItsStoredList(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, m *MemoryStore) {
+		bob := w.Connect(Bob, "tab")
+		bob.Add(Alice)
+		for range (env.RenewListEvery + time.Minute) / (15 * time.Second) {
+			bob.SayQuiet(true)
+			Wait(15 * time.Second)
+		}
+		list := make(chan presence.Element, 1)
+		m.LoadWatch(Bob, "tab", func(e presence.Element, _ bool, _ error) { list <- e })
+		if left := time.UnixMilli((<-list).Expires).Sub(w.Clock.Now()); left < env.WatchLease-time.Hour {
+			t.Errorf("the list expires in %s", left)
 		}
 	})
 }
