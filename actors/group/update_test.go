@@ -1,13 +1,16 @@
 package group_test
 
 import (
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	. "rollcall/actors/actortest"
 	"rollcall/actors/group"
 	"rollcall/actors/groupcount"
 	"rollcall/internal/system"
+	"rollcall/presence"
 	"rollcall/test/testkit"
 )
 
@@ -143,6 +146,40 @@ func TestHiddenChangeBesideHeldCountsDelaysNoFrame(t *testing.T) {
 		Wait(groupSoon)
 		if got := b.Rows()[0]; got != "p000000=Away" {
 			t.Errorf("the board still shows %s", got)
+		}
+	})
+}
+
+// attentive is the connection of a client that can be quiet. It counts its frames.
+type attentive struct {
+	group.Conn
+	quiet, due atomic.Bool
+	frames     atomic.Int32
+}
+
+func (c *attentive) SendGroup(*group.Frame)       { c.frames.Add(1) }
+func (c *attentive) Attention() (quiet, due bool) { return c.quiet.Load(), c.due.Swap(false) }
+
+func TestLookingAgainWaitsForNeitherThePaceNorATick(t *testing.T) {
+	Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+		newStaff(t, []presence.UserID{Alice, Carol}, w)
+		c := &attentive{Conn: w.Board(Bob)}
+		v := w.NewGroupViewer(Bob, c)
+		testkit.Must(t, v.Watch(group.Request{Name: "a", Group: group.Everybody}))
+		Wait(10 * time.Second)
+		w.MustPublish(Alice, w.Busy()) // the pace begins with this frame
+		Wait(groupSoon)
+		c.frames.Store(0)
+		c.quiet.Store(true)
+		w.MustPublish(Carol, w.Busy())
+		Wait(groupSoon)
+
+		c.quiet.Store(false)
+		c.due.Store(true)
+		v.Refresh()
+		synctest.Wait()
+		if n := c.frames.Load(); n != 1 {
+			t.Errorf("got %d frames, want 1", n)
 		}
 	})
 }

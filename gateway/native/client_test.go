@@ -41,6 +41,7 @@ type message struct {
 	User     string              `json:"user"`
 	Time     int64               `json:"time"`
 	Users    []string            `json:"users"`
+	PingMS   int64               `json:"pingAfterMs"`
 	IdleMS   int64               `json:"idlePingAfterMs"`
 	Rate     int                 `json:"watchRate"`
 	groupFrame
