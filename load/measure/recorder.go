@@ -16,7 +16,7 @@ type Latency uint8
 // The histograms.
 const (
 	Acked      Latency = iota // from a publish's due time to the node's response
-	Received                  // from a publish's due time to its arrival at each watcher
+	Received                  // from a publish's due time to its arrival at each watcher who looks
 	Ready                     // from a login's due time until the device has all its snapshots
 	Resumed                   // from a device's first reconnect attempt until it is back
 	Staleness                 // how long a randomly sampled watcher had been missing a change
@@ -24,16 +24,17 @@ const (
 	Timer                     // how late an otherwise idle timer of the load tester fired
 	Bystanders                // like Received, without users who are logging in, hot, or on a faulted node
 	Rooms                     // from the due time of a move or a change of typing to each member who is shown it
+	Held                      // like Received for quiet watchers, from the oldest change that they lacked
 	latencies
 )
 
 func (l Latency) String() string {
-	return [latencies]string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders", "rooms"}[l]
+	return [latencies]string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders", "rooms", "held"}[l]
 }
 
 // All returns all histograms in order.
 func All() []Latency {
-	return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag, Timer, Bystanders, Rooms}
+	return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag, Timer, Bystanders, Rooms, Held}
 }
 
 // Counter identifies a counter. Its String is the name used in objectives.

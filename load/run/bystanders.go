@@ -13,7 +13,7 @@ import (
 // recordBystander records a delivery's latency if no login or fault has affected either device. c.mu must be held.
 func (c *client) recordBystander(user int32, due, now time.Time) {
 	r := c.run
-	if at := r.moment(due); c.isBystander(at) && r.desktop(user).isBystander(at) && !slices.Contains(r.cfg.People.Hot, user) {
+	if at := r.moment(due); !c.quiet() && c.isBystander(at) && r.desktop(user).isBystander(at) && !slices.Contains(r.cfg.People.Hot, user) {
 		r.recorder.Record(measure.Bystanders, c.index, now.Sub(due))
 	}
 }

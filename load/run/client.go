@@ -118,6 +118,21 @@ func (c *client) speaksJSON() bool {
 	return c.page != nil || float64(uint32(c.index)*2246822519) < c.run.cfg.Scenario.Clients.JSON*(1<<32) // a hash, as in usesEvents
 }
 
+// quiet reports whether nobody looks at the device. Only a prompt socket can say so.
+func (c *client) quiet() bool {
+	cfg := &c.run.cfg
+	chosen := float64(uint32(c.index)*3266489917) < cfg.Scenario.Clients.Quiet*(1<<32) // a hash, as in usesEvents
+	return chosen && c.slow == prompt && !c.virtual() && !cfg.usesEvents(c.index)
+}
+
+// deliveries returns the histogram of the changes that reach the device.
+func (c *client) deliveries() measure.Latency {
+	if c.quiet() {
+		return measure.Held
+	}
+	return measure.Received
+}
+
 // list returns the users that the device watches, in ascending order.
 func (c *client) list() []int32 { return c.run.cfg.People.Watches[c.user] }
 

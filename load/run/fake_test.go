@@ -36,14 +36,16 @@ type fakeNode struct {
 	// welcomed is called for each connection after its welcome.
 	welcomed func(p *peer)
 	// pingAfterMs is announced in the welcome, and pinged decides whether a ping gets a pong.
-	pingAfterMs int64
-	pinged      func(*messages.Ping) bool
-	active      map[string]bool      // users who have reported input
-	idle        []int64              // the idle times in publishes, in ms
-	renewed     []string             // the tokens received in renewals
-	left        map[string]time.Time // when a user's last connection ended
-	clock       uint64               // the time in the welcome
-	dates       []uint64             // the times in all writes
+	pingAfterMs   int64
+	pinged        func(*messages.Ping) bool
+	restMs        int64                // the pingAfterMs of the pongs
+	loudPublishes int                  // those of devices whose last ping was not quiet
+	active        map[string]bool      // users who have reported input
+	idle          []int64              // the idle times in publishes, in ms
+	renewed       []string             // the tokens received in renewals
+	left          map[string]time.Time // when a user's last connection ended
+	clock         uint64               // the time in the welcome
+	dates         []uint64             // the times in all writes
 }
 
 // peer is a connection; its fields are guarded by the node's mu.
@@ -52,6 +54,7 @@ type peer struct {
 	user    string
 	watches map[string]bool
 	seq     uint64
+	quiet   bool
 }
 
 func newFake(t *testing.T) *fakeNode {
@@ -106,8 +109,9 @@ func (n *fakeNode) handle(p *peer, f *messages.ClientFrame) {
 			n.welcomed(p)
 		}
 	case *messages.ClientFrame_Ping:
+		p.quiet = x.Ping.Quiet
 		if n.pinged(x.Ping) {
-			n.send(p, &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{}}})
+			n.send(p, &messages.ServerFrame{Frame: &messages.ServerFrame_Pong{Pong: &messages.Pong{PingAfterMs: n.restMs}}})
 		}
 	case *messages.ClientFrame_Activity:
 		n.active[p.user] = x.Activity.Active
@@ -136,6 +140,9 @@ func (n *fakeNode) state(user string) *messages.PresenceItem {
 
 func (n *fakeNode) publish(p *peer, id uint64, s *messages.SourcePublish) {
 	n.published++
+	if !p.quiet {
+		n.loudPublishes++
+	}
 	if s.IdleMs != nil {
 		n.idle = append(n.idle, *s.IdleMs)
 	}

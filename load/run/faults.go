@@ -77,7 +77,7 @@ func (f *faults) play(ctx context.Context, began time.Time, what scenario.Fault)
 // sync measures how long a wiped node takes to get its data back. It gives up after the scenario's duration plus its
 // settle time.
 func (f *faults) sync(i int, since time.Time) {
-	ctx, cancel := context.WithTimeout(f.run.ctx, f.run.cfg.Scenario.Duration+f.run.cfg.Scenario.Settle)
+	ctx, cancel := context.WithTimeout(f.run.ctx, f.run.cfg.Scenario.Duration+f.run.cfg.Scenario.LongestSettle())
 	defer cancel()
 	err := f.run.cfg.Fleet.Synced(ctx)
 	f.mu.Lock()
@@ -199,9 +199,13 @@ func (f *faults) symptoms(c *client, overdue []uint64, now time.Time) (t symptom
 	if p, open := r.ledger.Open(c.user); c.publishes() && open && now.Sub(p.Due) > slack && now.Sub(since) > slack {
 		t.unanswered = 1
 	}
+	allowed := slack
+	if c.quiet() {
+		allowed += scenario.Heartbeat
+	}
 	have := c.versions()
 	for i, u := range c.list() {
-		if has := have[i] &^ seenBit; has < overdue[u] && r.ledger.Behind(u, has, since, now) > slack {
+		if has := have[i] &^ seenBit; has < overdue[u] && r.ledger.Behind(u, has, since, now) > allowed {
 			t.behind++
 		}
 	}

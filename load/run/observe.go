@@ -23,16 +23,26 @@ func (r *Run) disconnectedDevices() int {
 	return n
 }
 
+// watchers selects devices by whether somebody looks at them.
+type watchers uint8
+
+const (
+	allWatchers watchers = iota
+	lookingWatchers
+)
+
+func (w watchers) has(c *client) bool { return w == allWatchers || !c.quiet() }
+
 // missing returns the due times of unanswered publishes and the number of watches that lack the latest state. It counts
 // the watches last: that is slow, and a publish answered in the meantime may not have been delivered yet.
-func (r *Run) missing() (unanswered []time.Time, lost int) {
+func (r *Run) missing(of watchers) (unanswered []time.Time, lost int) {
 	unanswered = r.ledger.Unanswered()
-	return unanswered, r.lost() + r.wrongViews() + r.wrongRooms() + r.wrongBackends()
+	return unanswered, r.lost(of) + r.wrongViews(of) + r.wrongRooms() + r.wrongBackends()
 }
 
 // lost counts the watches (pairs of device and watched user) that lack the latest state. All watches of a disconnected
 // device count. Deliberately slow devices are ignored.
-func (r *Run) lost() int {
+func (r *Run) lost(of watchers) int {
 	newest := make([]uint64, r.cfg.People.Config.Users)
 	for u := range newest {
 		if r.cfg.People.Plays(int32(u)) { // Merge checks the users of other parts
@@ -42,6 +52,9 @@ func (r *Run) lost() int {
 	n := 0
 	for d := range r.clients {
 		c := &r.clients[d]
+		if !of.has(c) {
+			continue
+		}
 		c.mu.Lock()
 		have, shown := c.versions(), r.states[c.at:]
 		for i, u := range c.list() {
@@ -86,7 +99,7 @@ func (r *Run) undelivered(now time.Time) {
 		for i := range c.list() {
 			waits, _ := r.waits(c, i, now)
 			for _, wait := range waits {
-				r.recorder.Record(measure.Received, c.index, wait)
+				r.recorder.Record(c.deliveries(), c.index, wait)
 			}
 		}
 	}
@@ -137,7 +150,7 @@ func (r *Run) observe(ctx context.Context) {
 }
 
 func (r *Run) sampleStaleness(c *client) {
-	if len(c.list()) == 0 {
+	if len(c.list()) == 0 || c.quiet() {
 		return
 	}
 	if waits, counts := r.waits(c, rand.IntN(len(c.list())), time.Now()); counts {

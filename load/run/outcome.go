@@ -29,10 +29,10 @@ func (r *Run) figures(waited bool) *report.Outcome {
 		var unanswered []time.Time
 		var lost int
 		if !r.settled { // if nothing was missing after the wait, counting again would mistake changes in flight for lost ones
-			unanswered, lost = r.missing()
+			unanswered, lost = r.missing(allWatchers)
 		}
 		r.overdue(unanswered, lost, time.Now())
-		o.Values["lost"], o.Values["unanswered"] = float64(lost), float64(len(unanswered))
+		o.Values["lost"], o.Values["unanswered"] = float64(max(lost, r.lostLooking)), float64(len(unanswered))
 	}
 	final := r.recorder.Total(time.Now())
 	for name, n := range final.Counts {

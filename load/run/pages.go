@@ -92,7 +92,7 @@ func (c *client) onMember(user int32, s shownState, now time.Time) {
 	}
 	if p := r.desktop(user).sent.Load(); p != nil && s == publishedState(p) {
 		r.recorder.Add(measure.Delivered, 1)
-		r.recorder.Record(measure.Received, c.index, now.Sub(p.Due))
+		r.recorder.Record(c.deliveries(), c.index, now.Sub(p.Due))
 		return
 	}
 	r.recorder.Add(measure.Other, 1)
@@ -111,13 +111,13 @@ func (r *Run) lastState(user int32) shownState { return publishedState(r.desktop
 
 // wrongViews counts the watches of groups whose counts or window differ from everybody's last publish. Merge checks
 // those of a part.
-func (r *Run) wrongViews() (n int) {
+func (r *Run) wrongViews(of watchers) (n int) {
 	if r.company == nil || r.cfg.isPart() {
 		return 0
 	}
 	truth := r.company.Truth(r.lastState)
 	r.eachClient(func(c *client) {
-		if c.page != nil && c.stage != absent {
+		if c.page != nil && c.stage != absent && of.has(c) {
 			n += truth.Wrong(c.page)
 		}
 	})

@@ -13,13 +13,22 @@ type pinger struct {
 }
 
 // startPings begins to ping after the welcome, if the scenario has pings.
-func (w *socketTransport) startPings() {
+func (w *socketTransport) startPings(now time.Time) {
 	if !w.client.run.cfg.Scenario.Clients.Pings {
 		return
 	}
-	p := &pinger{socket: w}
-	p.timer.Target = p
-	p.schedule()
+	w.pinger = &pinger{socket: w}
+	w.pinger.timer.Target = w.pinger
+	w.pinger.pingIfDue(now) // a quiet device says so before it publishes
+	w.pinger.schedule()
+}
+
+// onPong moves the timers of a quiet device, because the pong may have begun or ended its rest from pinging.
+func (w *socketTransport) onPong(now time.Time) {
+	if w.state.Quiet && w.pinger != nil {
+		w.pinger.schedule()
+		w.client.scheduleAck(now)
+	}
 }
 
 // acksInPings reports whether the device's connection acknowledges in its pings. c.mu must be held.
@@ -46,19 +55,24 @@ func (p *pinger) check(now time.Time) {
 	if c.transport != transport(p.socket) || c.stoppedReading() {
 		return
 	}
-	state := &p.socket.state
-	if due, wanted := state.PingDue(); wanted && !now.Before(due) {
-		ping := state.Ping(now)
-		if ping.GetPing().Seq > 0 {
-			c.run.wheel.Stop(&c.timer) // no acknowledgement is owed any more
-		}
-		p.socket.send(ping)
-	}
-	if !now.Before(state.Deadline()) {
+	p.pingIfDue(now)
+	if !now.Before(p.socket.state.Deadline()) {
 		c.connectionEnded(p.socket, "no_pong", 0)
 		return
 	}
 	p.schedule()
+}
+
+func (p *pinger) pingIfDue(now time.Time) {
+	c, state := p.socket.client, &p.socket.state
+	if due, wanted := state.PingDue(); !wanted || now.Before(due) {
+		return
+	}
+	ping := state.Ping(now)
+	if ping.GetPing().Seq > 0 {
+		c.run.wheel.Stop(&c.timer) // no acknowledgement is owed any more
+	}
+	p.socket.send(ping)
 }
 
 // schedule sets the timer to the next ping, or to the end of the wait for a pong.

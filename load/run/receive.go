@@ -325,9 +325,11 @@ func (c *client) recordDelivery(user int32, s measure.Delivery, same bool, now t
 	case !s.First.IsZero() && s.First.Before(r.time(c.welcomedAt)):
 		r.recorder.Add(measure.Late, 1)
 		if c.slow == prompt {
-			r.recorder.Record(measure.Received, c.index, now.Sub(measure.Later(s.First, r.time(c.onlineAt))))
+			r.recorder.Record(c.deliveries(), c.index, now.Sub(measure.Later(s.First, r.time(c.onlineAt))))
 			c.recordBystander(user, s.First, now)
 		}
+	case c.quiet() && !s.First.IsZero():
+		r.recorder.Record(measure.Held, c.index, now.Sub(s.First))
 	case s.Due.IsZero():
 		r.recorder.Add(measure.Other, 1)
 		if catchingUp := c.reconnected && c.since(c.welcomedAt, now) < slack; same && s.Skipped == 0 && !catchingUp {
@@ -348,6 +350,9 @@ func (c *client) scheduleAck(now time.Time) {
 	due, owed := c.session.Receiver.AckDue()
 	if !owed || c.slow == silent && c.stage == ready {
 		return
+	}
+	if w, ok := c.transport.(*socketTransport); ok && w.state.Quiet {
+		due, _ = w.state.AckDue(now) // while it rests, there is no ping to wait for
 	}
 	if latest := c.run.time(c.lastAck).Add(trouter.LazyAckDelay); latest.Before(due) && c.speaksJSON() && !c.acksInPings() {
 		due = latest // the TypeScript SDK counts the delay from its previous acknowledgement

@@ -120,13 +120,14 @@ type Run struct {
 	startAt     atomic.Pointer[time.Time] // the result of Config.Barrier
 	cpuPerLogin float64                   // the nodes' CPU time in seconds; 0 if it was not measured
 
-	outdated sync.Map // maps {device, user} to the session's version while it is older than an earlier session's
-	settled  bool     // the last wait for outstanding deliveries ended with nothing missing
-	conflict conflict
-	ramp     ramp
-	series   series
-	meter    *target.Meter
-	faults   faults
+	outdated    sync.Map // maps {device, user} to the session's version while it is older than an earlier session's
+	settled     bool     // the last wait for outstanding deliveries ended with nothing missing
+	lostLooking int      // what the watchers who look have lacked when that wait went on for the quiet ones
+	conflict    conflict
+	ramp        ramp
+	series      series
+	meter       *target.Meter
+	faults      faults
 }
 
 // wheelTick is the resolution of the timers for acknowledgements and reconnects.
@@ -372,13 +373,25 @@ func listCodes(codes map[string]int64) string {
 }
 
 // settle waits until every publish is answered and every watch has the latest state, for at most the scenario's settle
-// time.
+// time. Quiet watchers have a heartbeat more.
 func (r *Run) settle(ctx context.Context) error {
-	deadline := time.Now().Add(r.cfg.Scenario.Settle)
+	s, began := r.cfg.Scenario, time.Now()
+	r.lostLooking = 0
+	if s.Clients.Quiet > 0 {
+		if err := r.awaitWatchers(ctx, lookingWatchers, began.Add(s.Settle)); err != nil {
+			return err
+		}
+		r.lostLooking = int(r.behind.Load())
+	}
+	return r.awaitWatchers(ctx, allWatchers, began.Add(s.LongestSettle()))
+}
+
+// awaitWatchers waits until the watchers lack nothing, or until the deadline. It leaves what they lack in r.behind.
+func (r *Run) awaitWatchers(ctx context.Context, of watchers, deadline time.Time) error {
 	r.settled = false
 	for {
 		began := time.Now()
-		unanswered, lost := r.missing()
+		unanswered, lost := r.missing(of)
 		r.behind.Store(int64(lost))
 		if began.After(deadline) {
 			return nil

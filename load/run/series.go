@@ -225,7 +225,7 @@ func (c *Config) length(p Phase) time.Duration {
 		}
 		return c.Scenario.Duration
 	case Quiet:
-		return c.Scenario.Settle
+		return c.Scenario.LongestSettle()
 	}
 	return 0
 }

@@ -24,6 +24,7 @@ type socketTransport struct {
 	redirection *redirection // set when the node has redirected the device
 	unwelcomed  *time.Timer  // closes the connection if no welcome arrives in time
 	state       connstate.Conn
+	pinger      *pinger // nil until the welcome, and without pings
 	clock       connstate.ClusterClock
 	timed       bool // the node has sent its time
 }
@@ -50,7 +51,7 @@ func (w *socketTransport) write(f *messages.ClientFrame) {
 func (w *socketTransport) hello(token string) {
 	c := w.client
 	clients := &c.run.cfg.Scenario.Clients
-	w.state = connstate.Conn{Session: &c.session, Place: c.place, PingsOptional: !clients.Pings}
+	w.state = connstate.Conn{Session: &c.session, Place: c.place, PingsOptional: !clients.Pings, Quiet: c.quiet()}
 	w.send(w.state.Hello(&messages.Hello{
 		Token: token, Endpoint: c.endpoint(), Device: c.device().Kind.String(),
 		LazyAcks: c.slow == prompt, UnstoredList: clients.UnstoredLists,
@@ -169,7 +170,7 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 	switch event := w.state.Receive(f, now); event {
 	case connstate.Began, connstate.Resumed, connstate.Restarted:
 		w.unwelcomed.Stop()
-		w.startPings()
+		w.startPings(now)
 		w.watchGroups()
 		c.onWelcome(event, int(f.GetWelcome().Watching), now)
 		c.enterRoom()
@@ -191,6 +192,8 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 		return c.onGroup(x.Group, now)
 	case *messages.ServerFrame_Room:
 		return c.onRoom(x.Room, now)
+	case *messages.ServerFrame_Pong:
+		w.onPong(now)
 	case *messages.ServerFrame_Done:
 		c.onDone(f.Id, len(x.Done.Refused), x.Done.Version, now)
 	case *messages.ServerFrame_Error:

@@ -80,6 +80,12 @@ func (s *Scenario) checkClients(say func(field, reason string, args ...any)) {
 	if s.Clients.TLS && (s.Connect.SSE > 0 || s.Population.Calendars > 0) {
 		say("clients.tls", "only sockets use it: leave out connect.sse and population.calendars")
 	}
+	if s.Clients.Quiet > 0 && !s.Clients.Pings {
+		say("clients.quiet", "a client says in its pings that it is quiet: set clients.pings")
+	}
+	if s.Clients.Quiet > 0 && s.Activity.Until == UntilReceived {
+		say("activity.until", "received: the loop would wait for the heartbeats of quiet clients (clients.quiet)")
+	}
 	if s.Population.Pages > 0 {
 		s.checkViews("population.pages", say)
 	}
@@ -109,7 +115,7 @@ func (s *Scenario) checkViews(field string, say func(field, reason string, args 
 	if s.Activity.Kind == KindDay {
 		say(field, "the states of a working day are not checked in groups and rooms: use another activity.kind")
 	}
-	if input := s.Activity.InputEvery; (input == 0 || input >= idleAfter) && s.Connect.Over+s.Duration+s.Settle >= idleAfter {
+	if input := s.Activity.InputEvery; (input == 0 || input >= idleAfter) && s.Connect.Over+s.Duration+s.LongestSettle() >= idleAfter {
 		say(field, "people would fade to idle, and be counted as such: set activity.input_every below %s", idleAfter)
 	}
 }

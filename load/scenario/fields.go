@@ -101,7 +101,7 @@ func (p *parser) population(c *PeopleConfig) fields {
 func (p *parser) clients(c *Clients) fields {
 	return fields{
 		"json": p.number(&c.JSON, 0, 1), "pings": p.boolean(&c.Pings), "tls": p.boolean(&c.TLS), "unstored_lists": p.boolean(&c.UnstoredLists),
-		"by_team": p.boolean(&c.ByTeam),
+		"by_team": p.boolean(&c.ByTeam), "quiet": p.number(&c.Quiet, 0, 1),
 	}
 }
 

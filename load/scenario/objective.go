@@ -49,7 +49,7 @@ func (o Objective) Holds(v float64) bool {
 }
 
 // Latencies lists the names of the histograms. Each has the quantiles in Quantiles.
-var Latencies = []string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders", "rooms"}
+var Latencies = []string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders", "rooms", "held"}
 
 // Slopes lists the metrics that are checked for growth during a run. Each has the derived metrics .slope and .growth.
 var Slopes = []string{

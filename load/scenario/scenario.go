@@ -9,7 +9,7 @@ type Scenario struct {
 	Seed       uint64
 	Duration   time.Duration // length of the load, which starts after all devices have connected
 	Warmup     time.Duration // the first part of Duration, which is not measured
-	Settle     time.Duration // time after the load within which every watcher must have the latest state
+	Settle     time.Duration // time after the load within which every watcher who looks must have the latest state
 	Population PeopleConfig
 	Connect    Connect
 	Clients    Clients
@@ -38,10 +38,22 @@ type Connect struct {
 type Clients struct {
 	JSON  float64 // share of the devices that speak JSON and acknowledge as the TypeScript SDK does; pages always do
 	Pings bool    // devices ping their node, and leave one that does not answer
+	Quiet float64 // share of the prompt sockets that nobody looks at
 	TLS   bool    // the load tester's own nodes require TLS
 
 	UnstoredLists bool // sockets ask the nodes not to store their watch lists
 	ByTeam        bool // sockets name their team as the place that a load balancer hashes
+}
+
+// Heartbeat is the longest time for which a node holds the changes of a quiet device.
+const Heartbeat = 25 * time.Second
+
+// LongestSettle returns the time after the load within which the quiet watchers must have the latest state too.
+func (s *Scenario) LongestSettle() time.Duration {
+	if s.Clients.Quiet > 0 {
+		return s.Settle + Heartbeat
+	}
+	return s.Settle
 }
 
 // Rooms describes the people whose desktop is in a room.

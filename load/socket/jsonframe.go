@@ -18,6 +18,7 @@ import (
 type request struct {
 	Type           string          `json:"type"`
 	Seq            uint64          `json:"seq,omitempty"`
+	Quiet          bool            `json:"quiet,omitempty"`
 	Token          string          `json:"token,omitempty"`
 	Endpoint       string          `json:"endpoint,omitempty"`
 	Device         string          `json:"device,omitempty"`
@@ -71,7 +72,7 @@ func EncodeJSON(f *messages.ClientFrame) ([]byte, error) {
 	case *messages.ClientFrame_Token:
 		r = request{Type: "token", Token: x.Token.Token}
 	case *messages.ClientFrame_Ping:
-		r = request{Type: "ping", Seq: x.Ping.Seq}
+		r = request{Type: "ping", Seq: x.Ping.Seq, Quiet: x.Ping.Quiet}
 	case *messages.ClientFrame_Bye:
 		r.Type = "bye"
 	default:
@@ -171,7 +172,7 @@ func decode(message []byte) (*messages.ServerFrame, error) {
 	case "error":
 		f.Frame = &messages.ServerFrame_Error{Error: in.proto()}
 	case "pong":
-		f.Frame = &messages.ServerFrame_Pong{Pong: &messages.Pong{}}
+		f.Frame = &messages.ServerFrame_Pong{Pong: &messages.Pong{PingAfterMs: in.PingAfterMS}}
 	case "notice":
 		f.Frame = &messages.ServerFrame_Notice{Notice: &messages.Notice{Code: in.Code, Url: in.URL, DelayMs: in.DelayMS}}
 	case "group":

@@ -10,9 +10,10 @@ import (
 // A node has fast paths for these exact bytes, which the TypeScript SDK writes.
 func TestUpkeepIsWrittenAsBySDK(t *testing.T) {
 	for want, f := range map[string]*messages.ClientFrame{
-		`{"type":"ping"}`:         {Frame: &messages.ClientFrame_Ping{Ping: &messages.Ping{}}},
-		`{"type":"ping","seq":7}`: {Frame: &messages.ClientFrame_Ping{Ping: &messages.Ping{Seq: 7}}},
-		`{"type":"ack","seq":7}`:  {Frame: &messages.ClientFrame_Ack{Ack: &messages.Ack{Seq: 7}}},
+		`{"type":"ping"}`:              {Frame: &messages.ClientFrame_Ping{Ping: &messages.Ping{}}},
+		`{"type":"ping","quiet":true}`: {Frame: &messages.ClientFrame_Ping{Ping: &messages.Ping{Quiet: true}}},
+		`{"type":"ping","seq":7}`:      {Frame: &messages.ClientFrame_Ping{Ping: &messages.Ping{Seq: 7}}},
+		`{"type":"ack","seq":7}`:       {Frame: &messages.ClientFrame_Ack{Ack: &messages.Ack{Seq: 7}}},
 	} {
 		if got, err := EncodeJSON(f); err != nil || string(got) != want {
 			t.Errorf("got %s, %v, want %s", got, err, want)

@@ -49,7 +49,7 @@ func (p *prepared) lasting(c *identity.Command, err error) (identity.People, err
 		return nil, err
 	}
 	s := p.config.Scenario
-	if begins := measure.Later(time.Now().Add(s.Connect.Over), p.config.StartAt); c.Ends().Before(begins.Add(s.Duration + s.Settle)) {
+	if begins := measure.Later(time.Now().Add(s.Connect.Over), p.config.StartAt); c.Ends().Before(begins.Add(s.Duration + s.LongestSettle())) {
 		return nil, fmt.Errorf("a token ends at %s, before the test does: it needs tokens that live longer", c.Ends().Format(time.DateTime))
 	}
 	return c, nil

@@ -50,6 +50,7 @@ func printVerdict(w io.Writer, o *report.Outcome) {
 		{"published", "published.rate"},
 		{"acknowledged", "acked.p50", "acked.p99", "acked.max"},
 		{"received", "received.p50", "received.p99", "received.max"},
+		{"held", "held.p50", "held.p99", "held.max"},
 		{"bystanders", "bystanders.p99"},
 		{"  worst p99", "bystanders.worst", "bystanders.logins", "bystanders.fault", "bystanders.return"},
 		{"rooms", "rooms.p50", "rooms.p99", "rooms.max"},
