@@ -24,6 +24,7 @@ func (x *watcher) audit() {
 			continue
 		}
 		read := x.reader(gateway)
+		wrongSince := map[item]time.Duration{}
 		for before := x.look(read); ; {
 			x.follow(before)
 			after := x.look(read)
@@ -32,7 +33,8 @@ func (x *watcher) audit() {
 			}
 			wrong := differences(before, after)
 			w.locked(func() {
-				w.history.audits[x.index] = append(w.history.audits[x.index], audit{w.now(), wrong})
+				overdue := w.history.overdue(x.index, wrong, wrongSince, w.now())
+				w.history.audits[x.index] = append(w.history.audits[x.index], audit{w.now(), overdue})
 				if after.reading != nil {
 					w.history.readings = append(w.history.readings, *after.reading)
 				}
@@ -121,7 +123,11 @@ func (x *watcher) reader(at *member) reader {
 		for _, m := range room.Members {
 			r.people[w.indexOf(m.User)].roomData = string(m.Data)
 		}
-		return screenOf(people, r), r, nil
+		s := screenOf(people, r)
+		if x.index == restingWatcher {
+			maps.DeleteFunc(s, func(it item, _ string) bool { return it.view == inRoom })
+		}
+		return s, r, nil
 	}
 }
 

@@ -27,6 +27,7 @@ type terminal struct {
 	gateway *member         // of the present or last connection
 	peer    *simnet.Process // the gateway's process; nil while the SDK has no connection
 	since   time.Duration   // when it last connected
+	attention
 }
 
 // newMachine returns a terminal without a client, and sets the addresses in c. The server with the index first is tried first.
@@ -63,6 +64,7 @@ func (w *world) newTerminal(c client.Config, first int, note func(format string,
 // connected notes a new connection. world.mu must be held.
 func (t *terminal) connected(to *member) {
 	t.gateway, t.peer, t.since = to, to.process, t.world.now()
+	t.wasQuiet = t.quiet
 	t.note("is connected to %v", to)
 }
 
@@ -72,6 +74,7 @@ func (t *terminal) connection() connection {
 		return connection{}
 	}
 	c := connection{node: t.gateway.index, silent: !t.world.net.Reaches(t.process.IP, t.gateway.ip)}
+	c.quiet, c.wasQuiet = t.quiet, t.wasQuiet
 	c.up = t.peer != nil && !t.peer.Killed() && !c.silent
 	c.unaware = t.peer != nil && !c.up
 	c.knocks = !c.up && t.world.net.Reaches(t.process.IP, t.tried.ip)

@@ -1,6 +1,9 @@
 package sim
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // connections is the judge without which a cluster could excuse any Offline or stale screen by turning its client away. If any
 // node has to serve, a client that reaches its node gets a connection. A node that is cut off lets its watchers go, and they
@@ -20,7 +23,9 @@ func (j *judgement) connections(h *history) {
 		for _, t := range h.outlasts(recovery, func(m *moment) bool { return m.watchers[i].up && !m.canTell(i) }) {
 			j.report(finding{wholeScreen, servedAlone, t, i, "is at a node that cannot know the truth"})
 		}
-		for _, t := range h.outlasts(recovery, func(m *moment) bool { return m.watchers[i].unaware }) {
+		looking := h.outlasts(recovery, func(m *moment) bool { return m.watchers[i].unaware && !m.watchers[i].quiet })
+		quiet := h.outlasts(recovery+heartbeat, func(m *moment) bool { return m.watchers[i].unaware })
+		for _, t := range slices.Concat(looking, quiet) {
 			j.report(finding{wholeScreen, notTold, t, i, "is stale, and does not say so"})
 		}
 	}

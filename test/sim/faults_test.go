@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/clientrules"
 )
 
 // fault is a kind of fault. When play returns, all members run and reach each other.
@@ -33,6 +34,7 @@ var faults = []fault{
 	{"recover", recoverBackup, nil},
 	{"overlap", killInPartition, nil},
 	{"relapse", relapse, nil},
+	{"unnoticed", hangUnnoticed, func(d dice, p *plan) { p.grace = seconds(pick(d, 15, 15, 25)) }},
 }
 
 func separateRoles(_ dice, p *plan) {
@@ -64,6 +66,28 @@ func unplugOne(w *world) {
 	w.unplug(m, true)
 	w.dice.sleep(2, 50)
 	w.unplug(m, false)
+}
+
+// hangUnnoticed takes a gateway from its clients just after all devices have stopped their pings. It hangs or dies.
+func hangUnnoticed(w *world) {
+	for _, p := range w.people {
+		var t *terminal
+		w.locked(func() { t = p.terminal })
+		t.setQuiet(true)
+	}
+	_, idle := clientrules.PingIntervals(clientrules.PingAfter, w.history.grace)
+	time.Sleep(idle) // the second pong frees a client from pinging
+	w.dice.sleep(0, 3)
+	m, dies := w.gatewayOfMostResting(), w.dice.oneIn(2)
+	w.unplug(m, true)
+	if dies {
+		w.kill(m)
+	}
+	w.dice.sleep(20, 50)
+	w.unplug(m, false)
+	if dies {
+		w.start(m)
+	}
 }
 
 func killAll(w *world) {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"rollcall/internal/clientrules"
 )
 
 // departure is the judge of ghosts. It measures how long each view showed a device after it was due, counting only the time
@@ -20,7 +22,7 @@ func (j *judgement) departure(h *history, d *departure) {
 			due := dueAt[h.at(t + tick).watchers[watcher].node]
 			for _, begins := range graces {
 				if t >= begins-tick {
-					due = max(due, begins+h.grace)
+					due = max(due, begins+h.graceAfterOutage(d.person, begins))
 				}
 			}
 			return due
@@ -28,12 +30,12 @@ func (j *judgement) departure(h *history, d *departure) {
 		for v, seen := range views {
 			it, lateness, last := item{view(v), d.person}, time.Duration(0), d.at
 			for t := d.at; t < min(d.until, h.end()); t += tick {
-				if t > due(t) && h.at(t).canTell(watcher) && online(seen.at(t)) {
+				if t > due(t) && online(seen.at(t)) && h.mustShow(watcher, it.view, due(t), t) {
 					lateness, last = lateness+tick, t
 				}
 			}
 			worst = max(worst, lateness)
-			if allowed := min(h.mayBeLate(d, watcher, due(last)), *ghostAfter); lateness > allowed {
+			if allowed := min(h.mayBeLate(d, watcher, it.view, due(last)), *ghostAfter); lateness > allowed {
 				detail := fmt.Sprintf("%s at %.1f, and is shown %v too long, of which %v are excused", d.how, d.at.Seconds(), lateness, allowed)
 				j.report(finding{it, ghost, last, watcher, detail})
 			}
@@ -57,13 +59,24 @@ func (j *judgement) departure(h *history, d *departure) {
 	}
 }
 
+// mustShow reports whether a view has to show at t what was due: its watcher could be told, for as long as the change may
+// have been held.
+func (h *history) mustShow(watcher int, v view, due, t time.Duration) bool {
+	from := t - h.held(watcher, v, t)
+	return from > due && !h.ever(from, t, func(m *moment) bool { return !m.canTell(watcher) })
+}
+
 // mayBeLate returns for how long a watcher may show a departed device after it was due. Each case quotes the guarantees.
-func (h *history) mayBeLate(d *departure, watcher int, due time.Duration) time.Duration {
+func (h *history) mayBeLate(d *departure, watcher int, v view, due time.Duration) time.Duration {
+	sent := due + delivery
+	for sent-h.held(watcher, v, sent) < due+delivery {
+		sent += tick
+	}
 	switch {
 	case slices.ContainsFunc(h.events, func(t time.Duration) bool { return d.at-h.dropping() <= t && t <= due+delivery }):
 		// "A second event during the grace, such as the loss or the return of the gateway, can delay the Offline."
 		return secondEvent
-	case h.ever(due, due+delivery, func(m *moment) bool { return !m.canTell(watcher) }):
+	case h.ever(due, sent, func(m *moment) bool { return !m.canTell(watcher) }):
 		// "Within 15 s after a client has reached a healthy node, what it shows equals a read."
 		return recovery
 	}
@@ -83,11 +96,21 @@ func (h *history) dropping() time.Duration {
 func (h *history) newGraces(d *departure) (begins []time.Duration) {
 	for _, o := range h.outages {
 		serves := h.servesAgain(o)
-		if serves < d.until && h.due(d) < serves+h.grace && !h.knownGone(d.person, o.saved) {
+		if serves < d.until && h.due(d) < serves+h.graceAfterOutage(d.person, serves) && !h.knownGone(d.person, o.saved) {
 			begins = append(begins, serves)
 		}
 	}
 	return begins
+}
+
+// graceAfterOutage returns for how long a person's stored device may count once the cluster serves again at t.
+func (h *history) graceAfterOutage(person int, t time.Duration) time.Duration {
+	for _, o := range slices.Backward(h.outages) {
+		if o.began < t && h.ever(o.saved-lag, o.saved, func(m *moment) bool { return m.devices[person].wasQuiet }) {
+			return h.grace + heartbeat
+		}
+	}
+	return h.grace
 }
 
 func (h *history) servesAgain(o outage) time.Duration {
@@ -128,10 +151,40 @@ func (h *history) due(d *departure) time.Duration {
 // side lost the device or its gateway.
 func (h *history) dueAt(d *departure, node int) time.Duration {
 	near := func(m *moment) bool { return !m.apart(m.devices[d.person].node, node) }
+	due := max(h.due(d), h.lostWithGateway(d, node)+h.grace)
 	if near(h.at(d.at + d.took + tick)) {
-		return h.due(d)
+		return due
 	}
-	return max(h.due(d), h.lost(d, near)+h.grace)
+	return max(due, h.lost(d, near)+h.grace)
+}
+
+// lostWithGateway returns when the grace of a device that has been quiet begins at a node, if that node has lost the gateway
+// before the gateway could tell it of the departure. Otherwise it returns a negative time.
+//
+// Guarantees: when its gateway dies or is cut off, the grace of such a device begins 25 s later.
+func (h *history) lostWithGateway(d *departure, node int) time.Duration {
+	up := h.last(d.at, func(m *moment) bool { return m.devices[d.person].up })
+	c := h.at(up).devices[d.person]
+	var toldBy time.Duration
+	switch {
+	case !c.wasQuiet, h.at(up).apart(c.node, node):
+		return -never
+	case d.heard:
+		toldBy = d.at + d.took + tick
+	case !h.at(up + 2*tick).devices[d.person].silent:
+		// A gateway that sends a device away tells of that at the end of the grace.
+		toldBy = up + h.grace
+	case c.quiet:
+		toldBy = up + heartbeat + answerTime + lag
+	default:
+		toldBy = up + clientrules.LongestPingInterval(h.grace) + pingMargin + answerTime + lag
+	}
+	for t := up; t <= toldBy; t += tick {
+		if m := h.at(t); !m.nodes[c.node].reachable() || m.apart(c.node, node) {
+			return t + h.dropping() + heartbeat
+		}
+	}
+	return -never
 }
 
 // lost returns when the nodes could know that a device's last connection was over, of those in the chosen moments. The cases
@@ -143,10 +196,16 @@ func (h *history) lost(d *departure, chosen func(*moment) bool) time.Duration {
 			t = at
 		}
 	}
-	m := h.at(t)
-	switch c := m.devices[d.person]; {
-	case !m.nodes[c.node].reachable() || !chosen(m):
+	m, before := h.at(t), h.at(t - tick).devices[d.person]
+	c := m.devices[d.person]
+	gatewayLost := !m.nodes[c.node].reachable() || !chosen(m)
+	switch {
+	case gatewayLost && (c.wasQuiet || before.wasQuiet):
+		return t + h.dropping() + heartbeat
+	case gatewayLost:
 		return t + h.dropping()
+	case c.silent && (c.quiet || before.quiet):
+		return t + noticeSilence + heartbeat
 	case c.silent:
 		return t + noticeSilence
 	}

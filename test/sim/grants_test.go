@@ -9,9 +9,9 @@ import (
 
 // These steady people and this watcher use the room in special ways. The ordinary judges see if that goes wrong.
 const (
-	withPhone      = numQuiet     // also has a phone in the room, whose data is older
-	withGrant      = numQuiet + 1 // enters with a second token
-	grantedWatcher = 0            // listens with a second token
+	withPhone      = numProbed     // also has a phone in the room, whose data is older
+	withGrant      = numProbed + 1 // enters with a second token
+	grantedWatcher = 0             // listens with a second token
 )
 
 // grantLife makes a room's token expire several times in a simulation.

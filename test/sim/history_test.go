@@ -27,6 +27,7 @@ type history struct {
 	outages    []outage
 	sightings  [numPeople][numWatchers][numViews]sightings
 	audits     [numWatchers][]audit
+	glances    []glance
 	readings   []reading
 	probes     []probe
 	remains    []remnant
@@ -89,6 +90,9 @@ type connection struct {
 	silent  bool // no packet passes, so the node does not see the connection end
 	unaware bool // it is lost, and the SDK has not said so
 	knocks  bool // the client wants a connection, and the network lets it reach the node that it has tried last
+
+	quiet    bool // the client has asked to be quiet
+	wasQuiet bool // it has done so at some time on this connection
 }
 
 // statement is what a device has last tried to say.

@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"rollcall/presence"
 )
@@ -105,9 +106,19 @@ func (s *story) audited(complaint string) *story {
 }
 
 func (s *story) probed(at int) *story {
-	s.probes = append(s.probes, probe{seconds(at), seconds(at), [numQuiet]bool{false, true}})
+	s.probes = append(s.probes, probe{seconds(at), seconds(at), [numProbed]bool{false, true}})
 	return s
 }
+
+// hangs makes the device's gateway hang at 10 s. The device notices that at the given time, and is at another node a second later.
+func (s *story) hangs(noticed int) *story {
+	s.during(10, 100, unplugged(0)).during(10, noticed+1, deviceAway).during(10, noticed, func(m *moment) { m.devices[0].unaware = true })
+	return s.during(noticed+1, 100, func(m *moment) { m.devices[0].node = 2 })
+}
+
+func quietDevice(m *moment)    { m.devices[0].quiet, m.devices[0].wasQuiet = true, true }
+func wasQuietDevice(m *moment) { m.devices[0].wasQuiet = true }
+func quietWatcher(m *moment)   { m.watchers[0].quiet = true }
 
 func cutOff(node int) func(*moment)    { return func(m *moment) { m.nodes[node].side = 1 } }
 func unplugged(node int) func(*moment) { return func(m *moment) { m.nodes[node].unplugged = true } }
@@ -186,6 +197,43 @@ func TestJudgeOfGhosts(t *testing.T) {
 		"no Offline":                    {newStory().leaves(10, closes), ghost},
 		"a return":                      {newStory().leaves(10, closes).offline(25).shows(40, presence.Busy).offline(41), shownAgain},
 	}.judge(t)
+}
+
+func TestJudgesOfQuietClients(t *testing.T) {
+	quiet := func() *story { return newStory().during(0, 100, quietDevice) }
+	wasQuiet := func() *story { return newStory().during(0, 100, wasQuietDevice) }
+	held := func() *story { return newStory().during(0, 100, quietWatcher) }
+	unaware := func(m *moment) { m.watchers[0].up, m.watchers[0].unaware = false, true }
+	cases{
+		"offline before it can notice a hung node":  {quiet().hangs(40).offline(30), falseOffline},
+		"offline although it had to notice":         {newStory().hangs(40).offline(30), none},
+		"offline after it has noticed":              {quiet().hangs(40).during(41, 60, deviceAway).offline(45), none},
+		"silence":                                   {quiet().leaves(10, fallsSilent).offline(65), none},
+		"a late silence":                            {quiet().leaves(10, fallsSilent).offline(69), ghost},
+		"silence after looking again":               {wasQuiet().leaves(10, fallsSilent).offline(44), ghost},
+		"a late close":                              {quiet().leaves(10, closes).offline(29), ghost},
+		"a lost gateway":                            {wasQuiet().during(5, 100, cutOff(0)).leaves(10, closes).offline(49), none},
+		"a late loss of the gateway":                {wasQuiet().during(5, 100, cutOff(0)).leaves(10, closes).offline(53), ghost},
+		"a gateway that is lost in the silence":     {wasQuiet().leaves(10, fallsSilent).during(25, 100, cutOff(0)).offline(69), none},
+		"one that is lost after it has noticed":     {wasQuiet().leaves(10, fallsSilent).during(35, 100, cutOff(0)).offline(69), ghost},
+		"a loss of the connection while it is held": {held().leaves(10, closes).during(40, 50, watcherAway).offline(85), none},
+		"a held Offline":                            {held().leaves(10, closes).offline(50), none},
+		"one that is held too long":                 {held().leaves(10, closes).offline(54), ghost},
+		"one that is held from a watcher who looks": {newStory().during(0, 30, quietWatcher).leaves(10, closes).offline(34), ghost},
+		"a held Offline of a device that is back":   {held().during(5, 25, deviceAway).offline(40), falseOffline},
+		"a screen that notices a loss":              {held().during(20, 52, unaware), none},
+		"one that does not":                         {held().during(20, 62, unaware), notTold},
+	}.judge(t)
+}
+
+func TestAuditWaitsOneHeartbeatForAQuietScreen(t *testing.T) {
+	s, since := newStory().during(20, 100, quietWatcher), map[item]time.Duration{}
+	wrong := map[item]string{{inWatch, 0}: "old", {inRoom, 0}: "old"}
+	for _, step := range []struct{ at, overdue int }{{30, 1}, {54, 1}, {57, 2}} {
+		if got := s.overdue(0, wrong, since, seconds(step.at)); len(got) != step.overdue {
+			t.Errorf("at %d s: %v", step.at, got)
+		}
+	}
 }
 
 func TestJudgeOfReads(t *testing.T) {

@@ -18,6 +18,8 @@ const (
 	lag           = time.Second             // until all copies have a change
 	meeting       = time.Second             // from the repair of the network until a partition has ended for the nodes
 	early         = time.Second             // by which a grace may fall short
+	heartbeat     = 25 * time.Second        // for which a quiet client's changes are held, and by which its loss is noticed later
+	lookingAgain  = 300 * time.Millisecond  // until a screen that was quiet is true, without the round trip
 )
 
 // late is the delay of an Offline that only 1 % of many may exceed, whatever the excuse.
@@ -29,6 +31,7 @@ type kind string
 const (
 	wrongView    kind = "WRONG VIEW"
 	staysWrong   kind = "STAYS WRONG"
+	notCurrent   kind = "NOT CURRENT"
 	notKnownYet  kind = "NOT KNOWN YET"
 	lostWrite    kind = "LOST WRITE"
 	notHidden    kind = "NOT HIDDEN"
@@ -61,6 +64,7 @@ type judgement struct {
 func judge(h *history) judgement {
 	j := judgement{score: score{Seeds: 1, Reads: len(h.readings)}}
 	j.views(h)
+	j.glances(h)
 	j.truth(h)
 	j.probes(h)
 	j.connections(h)

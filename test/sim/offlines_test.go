@@ -14,7 +14,7 @@ func (j *judgement) offlines(h *history, person int) {
 			it := item{view(v), person}
 			off, _ := seen.turns()
 			for _, s := range off {
-				if !h.mayBeOffline(it, watcher, s) {
+				if !h.mayBeOffline(it, watcher, s) && !h.mayBeHeldOffline(it, watcher, s) {
 					j.report(finding{it, falseOffline, s.time, watcher, "turns Offline"})
 				}
 			}
@@ -53,6 +53,9 @@ func (h *history) mayBeOffline(it item, watcher int, s sighting) bool {
 	}
 	// The rest follows what another side has shown until just now.
 	divided := h.last(s.time, (*moment).divided)
+	if s.time-divided > merge {
+		return false
+	}
 	elsewhere := false
 	for node, state := range h.at(divided).nodes {
 		elsewhere = elsewhere || state.runs && h.lostAt(it, node, divided, s.time)
@@ -61,7 +64,20 @@ func (h *history) mayBeOffline(it item, watcher int, s sighting) bool {
 	newWatch := s.time-s.connected <= delivery && s.connected >= divided
 	// "If the device is gone by now, and was not heard while that side waited, the others follow at once."
 	goneByNow := h.lastGap(person, s.time+tick) >= from && s.time > divided
-	return elsewhere && s.time-divided <= merge && (newWatch || goneByNow)
+	return elsewhere && (newWatch || goneByNow)
+}
+
+// mayBeHeldOffline reports whether an Offline had an excuse while it was held for a quiet watcher, and the device has not
+// been back since.
+func (h *history) mayBeHeldOffline(it item, watcher int, s sighting) bool {
+	heldFrom := s.time - h.held(watcher, it.view, s.time)
+	back := h.last(s.time-delivery, func(m *moment) bool { return m.sees(s.node, it.person) })
+	for s.time -= time.Second; s.time >= max(heldFrom, back); s.time -= time.Second {
+		if h.mayBeOffline(it, watcher, s) {
+			return true
+		}
+	}
+	return false
 }
 
 // unknownToRoom reports whether a viewer has reconnected after a stop of all nodes or during a partition, and has waited in
@@ -99,10 +115,10 @@ func (h *history) lostAt(it item, node int, from, to time.Duration) bool {
 func (h *history) gone(person int, from, to time.Duration, connected func(time.Duration) bool) bool {
 	for at := to + tick; at >= from; at -= tick {
 		last := at
-		for at-last < h.grace-early && !connected(last) {
+		for at-last < h.grace+heartbeat && !connected(last) {
 			last -= tick
 		}
-		if at-last >= h.grace-early || slices.ContainsFunc(h.departures, func(d *departure) bool {
+		if at-last-h.lostToQuiet(person, last, at) >= h.grace-early || slices.ContainsFunc(h.departures, func(d *departure) bool {
 			return d.person == person && d.how == signsOut && last-tick <= d.at && d.at <= at
 		}) {
 			return true

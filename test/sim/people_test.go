@@ -44,7 +44,7 @@ func (p *person) connection() connection {
 	c := p.terminal.connection()
 	if !p.present {
 		c.knocks = p.departure == nil && (c.knocks || c.up)
-		c.up = false
+		c.up, c.unaware = false, false
 	}
 	return c
 }
@@ -66,7 +66,7 @@ func (p *person) live() {
 			return
 		}
 		for w.awaitTurn(d, 4, 25); d.oneIn(2); w.awaitTurn(d, 4, 25) {
-			pick(d, p.publish, p.publish, p.writeNote, p.useRoom, p.useRoom, p.reconnect, p.loseSignal)()
+			pick(d, p.publish, p.publish, p.writeNote, p.useRoom, p.useRoom, p.reconnect, p.loseSignal, p.loseUplink)()
 		}
 		if d.oneIn(6) { // a reload
 			p.leave(closes)
@@ -97,9 +97,13 @@ func (p *person) connect(endpoint string) {
 		}
 		p.terminal, p.departure, p.room, p.roomData = t, nil, nil, ""
 	})
-	if p.index < numQuiet {
-		room, err := t.EnterRoom(context.Background(), quietRoom, client.RoomOptions{Size: client.CountOnly})
-		p.note("is in the quiet room: %t%s", room != nil, outcome(err))
+	if p.index%3 != 0 {
+		t.setQuiet(!p.dice.oneIn(4))
+		go t.changeAttention(p.dice.split())
+	}
+	if p.index < numProbed {
+		room, err := t.EnterRoom(context.Background(), probedRoom, client.RoomOptions{Size: client.CountOnly})
+		p.note("is in the probed room: %t%s", room != nil, outcome(err))
 	}
 	p.publish()
 	if !p.dice.oneIn(3) || p.index == withPhone || p.index == withGrant {
@@ -195,6 +199,17 @@ func (p *person) loseSignal() {
 	p.dice.sleep(1, 20)
 	p.world.net.Unplug(p.terminal.process.IP, false)
 	p.note("has a signal again")
+}
+
+// loseUplink lets the device hear its gateway, which does not hear the device.
+func (p *person) loseUplink() {
+	var gateway *member
+	p.world.locked(func() { gateway = p.terminal.gateway })
+	p.note("cannot reach %v", gateway)
+	p.world.net.CutOneWay(p.terminal.process.IP, gateway.ip, true)
+	p.dice.sleep(10, 50)
+	p.world.net.CutOneWay(p.terminal.process.IP, gateway.ip, false)
+	p.note("reaches %v again", gateway)
 }
 
 func (p *person) leave(how manner) {

@@ -57,6 +57,21 @@ var plants = map[string]plant{
 		w.locked(func() { p.roomData = "" }) // as if the node had ignored the frame
 	}},
 	"stale-follower": {staysWrong, staleFollower},
+	"unasked-quiet": {wrongView, func(w *world, p *person) {
+		time.Sleep(recovery)
+		w.watchers[restingWatcher].terminal.SetQuiet(true)
+		time.Sleep(time.Second)
+		p.postNote(w.servers[0], "held")
+		time.Sleep(heartbeat)
+	}},
+	"ignored-glance": {notCurrent, func(w *world, p *person) {
+		time.Sleep(recovery)
+		x := w.watchers[restingWatcher]
+		x.terminal.setQuiet(true)
+		time.Sleep(time.Second)
+		p.postNote(w.servers[0], "held")
+		x.glance(func() {})
+	}},
 }
 
 // offlineAtMerge makes a connected person appear offline for a moment, just after a partition.

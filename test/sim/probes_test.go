@@ -9,19 +9,19 @@ import (
 	"rollcall/client"
 )
 
-// quietRoom has only the first numQuiet people, who never leave it, and no viewer. So most reads open it anew at their node.
+// probedRoom has only the first numProbed people, who never leave it, and no viewer. So most reads open it anew at their node.
 const (
-	quietRoom = "doc:8"
-	numQuiet  = 2
+	probedRoom = "doc:8"
+	numProbed  = 2
 )
 
-// probe is a read of quietRoom that was answered, and did not say that it may lack members.
+// probe is a read of probedRoom that was answered, and did not say that it may lack members.
 type probe struct {
 	began, ended time.Duration
-	listed       [numQuiet]bool
+	listed       [numProbed]bool
 }
 
-// probeRoom reads quietRoom at one node after another, also during faults.
+// probeRoom reads probedRoom at one node after another, also during faults.
 func (w *world) probeRoom() {
 	for turn := 0; ; turn++ {
 		time.Sleep(1300 * time.Millisecond)
@@ -29,7 +29,7 @@ func (w *world) probeRoom() {
 		w.locked(func() { node = w.nodes[turn%len(w.nodes)] })
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		p := probe{began: w.now()}
-		got, err := w.api(w.tenant.appToken, node).Room(ctx, quietRoom)
+		got, err := w.api(w.tenant.appToken, node).Room(ctx, probedRoom)
 		if cancel(); err != nil || got.Partial {
 			continue
 		}
@@ -47,7 +47,7 @@ func (j *judgement) probes(h *history) {
 		divided := h.last(p.ended, (*moment).divided)
 		for person, listed := range p.listed {
 			if !listed && p.began-divided > merge && p.began-h.lastGap(person, p.ended) > delivery {
-				j.report(finding{item{inRoom, person}, notKnownYet, p.ended, everybody, fmt.Sprintf("is missing from a read of %s", quietRoom)})
+				j.report(finding{item{inRoom, person}, notKnownYet, p.ended, everybody, fmt.Sprintf("is missing from a read of %s", probedRoom)})
 			}
 		}
 	}

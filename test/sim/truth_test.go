@@ -89,7 +89,7 @@ func (h *history) readDevice(r *reading, person int) untruth {
 // Guarantees: after a stop of all nodes, the grace begins when they serve again, for the devices that are stored as connected.
 func (h *history) mayHaveOldDevice(person int, t time.Duration) bool {
 	return slices.ContainsFunc(h.outages, func(o outage) bool {
-		if t <= o.began || t >= h.servesAgain(o)+h.grace+secondEvent {
+		if t <= o.began || t >= h.servesAgain(o)+h.graceAfterOutage(person, t)+secondEvent {
 			return false
 		}
 		leftTooLate := func(d *departure) bool { return d.person == person && d.at < t && h.due(d) > o.saved }
@@ -131,6 +131,9 @@ func (h *history) leftRoom(person, node int, t time.Duration) time.Duration {
 	left := h.last(t, func(m *moment) bool { return m.said[person].roomData != "" })
 	if !h.ever(left-lag, left+lag, func(m *moment) bool { return !m.sees(node, person) }) {
 		return left + delivery
+	}
+	if h.at(h.last(left, func(m *moment) bool { return m.sees(node, person) })).devices[person].quiet {
+		return left + noticeSilence + heartbeat + h.grace + secondEvent
 	}
 	return left + noticeSilence + h.grace + secondEvent
 }

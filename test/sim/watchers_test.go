@@ -66,12 +66,15 @@ func (x *watcher) open() {
 	w.locked(func() { x.terminal = t })
 	check(t.Watch(ctx, w.userIDs()...))
 	group := must(t.WatchGroup(ctx, w.tenant.group, client.Window{Size: numPeople}))
-	room := must(t.EnterRoom(ctx, roomName, listen))
 	go func() {
 		for v := range group.Views() {
 			x.showGroup(v)
 		}
 	}()
+	if x.index == restingWatcher {
+		return
+	}
+	room := must(t.EnterRoom(ctx, roomName, listen))
 	go func() {
 		for v := range room.Views() {
 			x.showRoom(v)

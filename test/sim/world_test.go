@@ -84,6 +84,9 @@ func (w *world) open() {
 // play strikes with a fault once, or if it may repeat, sometimes twice.
 func (w *world) play(f fault, mayRepeat bool) {
 	w.open()
+	for _, i := range glancingWatchers {
+		go w.watchers[i].changeAttention(w.dice.split())
+	}
 	go w.probeRoom()
 	go w.changeGroup(w.dice.split())
 	if w.dice.oneIn(2) {
@@ -117,7 +120,7 @@ func (w *world) play(f fault, mayRepeat bool) {
 
 // awaitAgreement waits until every watcher has passed an audit and shows no departed device, or until that is long overdue.
 func (w *world) awaitAgreement() {
-	for range (w.history.grace + 2*time.Minute) / time.Second {
+	for range (w.history.grace + 2*heartbeat + 2*time.Minute) / time.Second {
 		agreed := true
 		for _, p := range w.people {
 			agreed = agreed && !p.lingers()
