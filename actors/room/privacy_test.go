@@ -9,6 +9,7 @@ import (
 
 	. "rollcall/actors/actortest"
 	"rollcall/actors/room"
+	"rollcall/internal/wheel"
 	"rollcall/presence"
 	"rollcall/test/testkit"
 )
@@ -111,14 +112,12 @@ func TestTheTimesOfFramesTellNothingOfHiddenMembers(t *testing.T) {
 					hide(nodes[0], fmt.Sprint("u", i))
 					others = append(others, connect(t, nodes[i%3], fmt.Sprint("u", i)))
 				}
-				for i := range 60 { // the ticks of a worker begin with its first room
-					connect(t, nodes[0], fmt.Sprint("d", i)).enter(fmt.Sprint("other", i))
-				}
 				Wait(5 * time.Second)
 				for _, g := range append(others[:hidden:hidden], bob) {
 					g.enter("doc")
 				}
-				Wait(5*time.Second + 30*time.Millisecond)
+				Wait(5 * time.Second)
+				Wait(time.Until(wheel.RoundUp(time.Now(), time.Second)) + 30*time.Millisecond) // the same phase of the ticks in both worlds
 				ada.visitor = nodes[0].NewRoomVisitor(ada.Key.User, "ada", timedGuest{ada, time.Now(), &times[world]})
 				ada.enter("doc")
 				random := rand.New(rand.NewPCG(1, 1))
@@ -135,5 +134,33 @@ func TestTheTimesOfFramesTellNothingOfHiddenMembers(t *testing.T) {
 		if len(times[0]) < 20 || !slices.Equal(times[0], times[1]) {
 			t.Errorf("%s:\n%v\n%v", name, times[0], times[1])
 		}
+	}
+}
+
+func TestAFirstViewWaitsForNoTickAndNoHiddenMember(t *testing.T) {
+	var times [2][]time.Duration
+	for world, hidden := range []int{0, 10} {
+		InNetwork(t, func(t *testing.T, n *Network) {
+			at := n.Start(1)[0]
+			var others []*guest
+			for i := range 10 {
+				appearOffline(at, fmt.Sprint("u", i))
+				others = append(others, connect(t, at, fmt.Sprint("u", i)))
+			}
+			for i, other := range others {
+				ada, name := connect(t, at, "ada"), fmt.Sprint("doc", i)
+				Wait(time.Second + 3*time.Millisecond)
+				if i < hidden { // the alarm of this one comes while Ada waits for hers
+					other.enter(name)
+				}
+				Wait(8 * time.Millisecond)
+				ada.visitor = at.NewRoomVisitor(ada.Key.User, "ada", timedGuest{ada, time.Now(), &times[world]})
+				ada.enter(name)
+				Wait(time.Second)
+			}
+		})
+	}
+	if len(times[0]) != 10 || slices.Min(times[0]) < 25*time.Millisecond || slices.Max(times[0]) > 30*time.Millisecond || !slices.Equal(times[0], times[1]) {
+		t.Errorf("first views came after\n%v, and with hidden members after\n%v", times[0], times[1])
 	}
 }

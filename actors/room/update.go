@@ -7,7 +7,8 @@ import (
 
 // The time of a viewer's frame depends only on the changes that the viewer may see, on the viewer's earlier frames, and on
 // the ticks. A viewer who sees few members gets the first change within a tick at once, and further ones at the next tick.
-// One who sees many gets changes only at every fifth or tenth tick.
+// One who sees many gets changes only at every fifth or tenth tick. A first frame comes at the viewer's own alarm, or at
+// the first tick after it at which the room is known.
 
 const (
 	slowPace    = 5
@@ -115,6 +116,7 @@ func (r *room) update(now time.Time) {
 		if !x.due(&known, now) || !x.update(now) {
 			settled = false
 		}
+		x.alarmed = false
 		if r.fastest = min(r.fastest, x.pace); x.pace == 1 && x.sent.view != nil && !x.seesNobody {
 			r.promptTick = min(r.promptTick, x.sentTick+1)
 		}
@@ -130,7 +132,7 @@ func (x *visit) due(known *knowledge, now time.Time) bool {
 	r := x.room
 	switch {
 	case x.sent.view == nil:
-		return r.turn > 0 && now.Sub(x.askedAt) >= r.worker.firstFrameAfter() && known.covers(x.askedAt)
+		return (x.alarmed || r.turn > 0) && now.Sub(x.askedAt) >= r.worker.firstFrameAfter() && known.covers(x.askedAt)
 	case x.pace == 1:
 		return x.sentTick != r.worker.tick
 	}

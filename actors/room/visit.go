@@ -37,6 +37,7 @@ type visit struct {
 
 	sent       sight     // what the client has; without a view if it is due a complete frame
 	askedAt    time.Time // when it asked for that
+	alarmed    bool      // the time for that has come since the room's last update
 	sentTick   int64     // the tick during which it last got a frame
 	pace       int64
 	partial    bool
@@ -137,7 +138,9 @@ func (x *visit) followClock(now time.Time) {
 // restart schedules a complete frame.
 func (x *visit) restart(now time.Time) {
 	x.sent, x.askedAt, x.endsAt, x.pace, x.room.fastest = sight{}, now, time.Time{}, 1, 1
+	x.alarmed = false
 	x.room.worker.unsettled[x.room] = struct{}{}
+	x.room.worker.newcomers.add(x, now)
 }
 
 // over reports whether the visit only keeps its entry for the user's return.
@@ -238,6 +241,7 @@ func (x *visit) end() {
 	r.visits[x.index], r.visits[last].index = r.visits[last], x.index
 	r.visits[last], r.visits = nil, r.visits[:last]
 	delete(r.tenant.listeners, x)
+	delete(r.worker.newcomers.visits, x)
 	r.worker.charge(r.tenant, -visitBytes)
 	x.room, x.request, x.sent, x.dataAt = nil, nil, sight{}, 0
 }

@@ -7,6 +7,7 @@ import (
 
 	"rollcall/actors/env"
 	"rollcall/cluster/mailbox"
+	"rollcall/internal/wheel"
 	"rollcall/messages"
 	"rollcall/presence"
 	"rollcall/presence/shard"
@@ -41,6 +42,7 @@ type worker struct {
 	unsynced  map[*room]struct{} // rooms without the actor's answer
 	unsettled map[*room]struct{} // rooms whose viewers may be due a frame
 	turns     []*tenant          // those with rooms that are due, in the order of their turns
+	newcomers newcomers
 	framer    framer
 	unflushed []*share
 	tick      int64
@@ -74,6 +76,7 @@ func newWorker(s *Service, index int) *worker {
 func (w *worker) reset() {
 	w.rooms, w.people = map[presence.UserID]*room{}, map[presence.UserID]*person{}
 	w.unsynced, w.unsettled = map[*room]struct{}{}, map[*room]struct{}{}
+	w.newcomers = newcomers{visits: map[*visit]time.Time{}}
 	w.tenants, w.framer = map[presence.TenantID]*tenant{}, framer{steps: map[step]*Frame{}}
 }
 
@@ -102,21 +105,24 @@ func (w *worker) postNews(room presence.UserID, m *messages.RoomNews) {
 	})
 }
 
-// run is the worker's goroutine. Its ticker runs only while it has rooms.
+// run is the worker's goroutine. It ticks only while it has rooms.
 func (w *worker) run(ctx context.Context) {
 	var ticks <-chan time.Time
 	for {
 		select {
 		case <-w.wake:
 		case <-ticks:
+			ticks = wheel.Tick(tickEvery)
 			w.onTick(w.env.Now())
+		case <-w.newcomers.alarm:
+			w.newcomers.onAlarm(w.env.Now())
 		case <-ctx.Done():
 			return
 		}
 		w.takeInbox(w.env.Now()) // also after a tick, which select may prefer several times while there is a backlog
 		w.finishTurn(w.env.Now())
 		if len(w.rooms) > 0 && ticks == nil {
-			ticks = time.Tick(tickEvery)
+			ticks = wheel.Tick(tickEvery)
 		} else if len(w.rooms) == 0 && ticks != nil {
 			ticks = nil
 			w.reset()
