@@ -222,3 +222,25 @@ func TestEveryAskIsAnsweredOnceWhileTheNodeCloses(t *testing.T) {
 		w.Close()
 	}
 }
+
+// parcel is a Local message that counts how often it has come back.
+type parcel struct{ undelivered atomic.Int32 }
+
+func (p *parcel) Undelivered() { p.undelivered.Add(1) }
+
+func TestALocalMessageComesBackFromAnActorThatLeaves(t *testing.T) {
+	queued := make(chan struct{})
+	n := startNode(t, "a", map[mailbox.Kind]mailbox.Spawn{mailbox.UserKind: func(_ mailbox.Address, m *mailbox.Mailbox) actor.Actor {
+		return actor.ReceiveFunc(func(ctx actor.Context) {
+			if _, ok := ctx.Message().(*messages.Recheck); ok {
+				<-queued
+				m.Leave(nil)
+			}
+		})
+	}})
+	to, p := mailbox.User(userN(1)), new(parcel)
+	testkit.Must(t, n.Tell(to, &messages.Recheck{}))
+	n.TellHere(to, to.Shard(), p)
+	close(queued)
+	testkit.Eventually(t, "the message is back", func() bool { return p.undelivered.Load() == 1 })
+}

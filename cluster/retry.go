@@ -131,6 +131,10 @@ func (c *calls) reroute(member string) {
 // reroute routes a message again because the activation that it was meant for has ended.
 func (n *Node) reroute(to mailbox.Address, envelope any) {
 	_, msg, sender := actor.UnwrapEnvelope(envelope)
+	if local, ok := msg.(Local); ok {
+		local.Undelivered()
+		return
+	}
 	p := &packet{to: to, msg: msg, sender: sender}
 	// An Adopt message must be marked as part of a handoff. If it were relayed like other messages, it could go back to
 	// the node that sent it.

@@ -37,12 +37,31 @@ func PostAll(boxes []*mailbox.Mailbox, msg any, refused func(i int)) {
 func (n *Node) Tell(a mailbox.Address, msg any) error {
 	// Deliver directly to a local actor, without allocating a packet. This path is hot, because a login sends one
 	// message to each watched user.
-	if shard := a.Shard(); !n.closed.Load() && a.Kind != mailbox.RoomKind && n.shards.takes(shard, false) {
-		if err := n.actors.Deliver(a, shard, msg, false); !errors.Is(err, mailbox.ErrNotServed) {
-			return err
-		}
+	if err := n.deliverHere(a, a.Shard(), msg); !errors.Is(err, mailbox.ErrNotServed) {
+		return err
 	}
 	return n.route(&packet{to: a, msg: msg})
+}
+
+// Local is a message that cannot leave this node.
+type Local interface {
+	// Undelivered is called if the message's actor is not served here, refuses it, or moves away before it has handled
+	// it. It must not block.
+	Undelivered()
+}
+
+// TellHere sends a message to a virtual actor of this node. shard must be that of a.
+func (n *Node) TellHere(a mailbox.Address, shard uint16, msg Local) {
+	if n.deliverHere(a, shard, msg) != nil {
+		msg.Undelivered()
+	}
+}
+
+func (n *Node) deliverHere(a mailbox.Address, shard uint16, msg any) error {
+	if n.closed.Load() || a.Kind == mailbox.RoomKind || !n.shards.takes(shard, false) {
+		return mailbox.ErrNotServed
+	}
+	return n.actors.Deliver(a, shard, msg, false)
 }
 
 // Ask sends a request to a virtual actor and calls done exactly once, with the reply, a refusal or ErrTimeout. done

@@ -33,6 +33,7 @@ type FeedRead struct {
 	Shards        []byte                 `protobuf:"bytes,5,opt,name=shards,proto3" json:"shards,omitempty"`                // bitmap of 4,096 shards
 	Limit         uint32                 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`                 // maximum number of changes
 	WaitMs        uint32                 `protobuf:"varint,7,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"` // how long to wait if there is no change yet
+	Wanted        []byte                 `protobuf:"bytes,8,opt,name=wanted,proto3" json:"wanted,omitempty"`                // if set, a bitmap like shards: the changes of other shards may be omitted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -114,6 +115,13 @@ func (x *FeedRead) GetWaitMs() uint32 {
 		return x.WaitMs
 	}
 	return 0
+}
+
+func (x *FeedRead) GetWanted() []byte {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
 }
 
 // FeedPage answers FeedRead.
@@ -343,7 +351,7 @@ var File_feed_proto protoreflect.FileDescriptor
 
 const file_feed_proto_rawDesc = "" +
 	"\n" +
-	"\x16rollcall/v1/feed.proto\x12\vrollcall.v1\x1a\x16rollcall/v1/node.proto\x1a\x1arollcall/v1/presence.proto\"\xa3\x01\n" +
+	"\x16rollcall/v1/feed.proto\x12\vrollcall.v1\x1a\x16rollcall/v1/node.proto\x1a\x1arollcall/v1/presence.proto\"\xbb\x01\n" +
 	"\bFeedRead\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\rR\x04from\x12\x0e\n" +
@@ -351,7 +359,8 @@ const file_feed_proto_rawDesc = "" +
 	"\x05until\x18\x04 \x01(\x06R\x05until\x12\x16\n" +
 	"\x06shards\x18\x05 \x01(\fR\x06shards\x12\x14\n" +
 	"\x05limit\x18\x06 \x01(\rR\x05limit\x12\x17\n" +
-	"\await_ms\x18\a \x01(\rR\x06waitMs\"\xe9\x01\n" +
+	"\await_ms\x18\a \x01(\rR\x06waitMs\x12\x16\n" +
+	"\x06wanted\x18\b \x01(\fR\x06wanted\"\xe9\x01\n" +
 	"\bFeedPage\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12\x16\n" +
 	"\x06resync\x18\x02 \x01(\bR\x06resync\x121\n" +

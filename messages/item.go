@@ -1,9 +1,10 @@
 package messages
 
 import (
-	"encoding/json"
+	"bytes"
 	"time"
 
+	"rollcall/internal/jsonout"
 	"rollcall/presence"
 )
 
@@ -85,16 +86,61 @@ func TimeJSON(ms int64) string {
 	if ms == 0 {
 		return ""
 	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
+	// Package time formats RFC 3339 much faster than any layout with milliseconds.
+	t := time.UnixMilli(ms).UTC()
+	var room [32]byte
+	b := t.AppendFormat(room[:0], time.RFC3339)
+	n := t.Nanosecond() / int(time.Millisecond)
+	return string(append(b[:len(b)-1], '.', byte('0'+n/100), byte('0'+n/10%10), byte('0'+n%10), 'Z'))
 }
 
 // EncodeItemJSON returns the JSON encoding of [Item].
 func EncodeItemJSON(user string, v presence.Version, s presence.State) []byte {
-	b, err := json.Marshal(Item(user, v, s))
-	if err != nil {
-		panic(err) // unreachable: an item has only strings and booleans
+	it := Item(user, v, s)
+	var room [512]byte
+	b := it.AppendMembers(append(room[:0], '{'))
+	return bytes.Clone(append(b, '}'))
+}
+
+// AppendMembers appends the item's JSON encoding without the outer braces. It is several times faster than encoding/json.
+func (it *ItemJSON) AppendMembers(b []byte) []byte {
+	b = jsonout.String(b, `"user":`, it.User)
+	b = jsonout.String(b, `,"version":`, it.Version)
+	b = jsonout.String(b, `,"availability":`, it.Availability)
+	b = jsonout.String(b, `,"activity":`, it.Activity)
+	b = jsonout.Optional(b, `,"device":`, it.Device)
+	b = jsonout.Optional(b, `,"lastActive":`, it.LastActive)
+	if o := it.OutOfOffice; o != nil {
+		b = append(b, `,"outOfOffice":{`...)
+		b = jsonout.Optional(b, `"message":`, o.Message)
+		b = append(b, '}')
 	}
-	return b
+	if n := it.Note; n != nil {
+		b = jsonout.String(b, `,"note":{"content":`, n.Content)
+		b = jsonout.Flag(b, `,"pinned":`, n.Pinned)
+		b = jsonout.Optional(b, `,"published":`, n.Published)
+		b = jsonout.Optional(b, `,"expiry":`, n.Expiry)
+		b = append(b, '}')
+	}
+	if l := it.Location; l != nil {
+		b = jsonout.String(b, `,"location":{"type":`, l.Type)
+		b = jsonout.String(b, `,"source":`, l.Source)
+		b = jsonout.Optional(b, `,"placeId":`, l.PlaceID)
+		b = append(b, '}')
+	}
+	if f := it.Forced; f != nil {
+		b = append(b, `,"forced":{`...)
+		b = jsonout.Optional(b, `"until":`, f.Until)
+		if f.Until != "" && f.WithoutDevice {
+			b = append(b, ',')
+		}
+		b = jsonout.Flag(b, `"withoutDevice":`, f.WithoutDevice)
+		b = append(b, '}')
+	}
+	b = jsonout.Optional(b, `,"userName":`, it.UserName)
+	b = jsonout.Flag(b, `,"outsideWorkingHours":`, it.OutsideWorkingHours)
+	b = jsonout.Optional(b, `,"backAt":`, it.BackAt)
+	return jsonout.Optional(b, `,"backOn":`, it.BackOn)
 }
 
 // EncodeItem returns the protobuf encoding of [ProtoItem].

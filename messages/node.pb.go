@@ -75,7 +75,7 @@ func (x TicketUse_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TicketUse_Operation.Descriptor instead.
 func (TicketUse_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{44, 0}
+	return file_node_proto_rawDescGZIP(), []int{46, 0}
 }
 
 // Status is an error. Every API maps its code to a response through one table.
@@ -610,6 +610,103 @@ func (x *Presence) GetTimeZone() string {
 	return ""
 }
 
+// Reads asks a node for several users whom it serves. It answers with Presences.
+type Reads struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Read          *Read                  `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
+	Users         []*UserRun             `protobuf:"bytes,2,rep,name=users,proto3" json:"users,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reads) Reset() {
+	*x = Reads{}
+	mi := &file_node_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reads) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reads) ProtoMessage() {}
+
+func (x *Reads) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reads.ProtoReflect.Descriptor instead.
+func (*Reads) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Reads) GetRead() *Read {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+func (x *Reads) GetUsers() []*UserRun {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+type Presences struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Items         []*Presence            `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"` // in the order of Reads.users, and without their field user
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Presences) Reset() {
+	*x = Presences{}
+	mi := &file_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Presences) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Presences) ProtoMessage() {}
+
+func (x *Presences) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Presences.ProtoReflect.Descriptor instead.
+func (*Presences) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Presences) GetItems() []*Presence {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
 // Subscribe changes the durable list of what an endpoint watches. It is sent
 // to the subscriber's own actor.
 type Subscribe struct {
@@ -630,7 +727,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_node_proto_msgTypes[6]
+	mi := &file_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +739,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[6]
+	mi := &file_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +752,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{6}
+	return file_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Subscribe) GetEndpoint() string {
@@ -742,7 +839,7 @@ type Subscribed struct {
 
 func (x *Subscribed) Reset() {
 	*x = Subscribed{}
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +851,7 @@ func (x *Subscribed) String() string {
 func (*Subscribed) ProtoMessage() {}
 
 func (x *Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +864,7 @@ func (x *Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribed.ProtoReflect.Descriptor instead.
 func (*Subscribed) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{7}
+	return file_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Subscribed) GetError() *Status {
@@ -823,7 +920,7 @@ type KeepSubscription struct {
 
 func (x *KeepSubscription) Reset() {
 	*x = KeepSubscription{}
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -835,7 +932,7 @@ func (x *KeepSubscription) String() string {
 func (*KeepSubscription) ProtoMessage() {}
 
 func (x *KeepSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -848,7 +945,7 @@ func (x *KeepSubscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepSubscription.ProtoReflect.Descriptor instead.
 func (*KeepSubscription) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{8}
+	return file_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *KeepSubscription) GetElement() *Element {
@@ -882,7 +979,7 @@ type RenewSubscription struct {
 
 func (x *RenewSubscription) Reset() {
 	*x = RenewSubscription{}
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -894,7 +991,7 @@ func (x *RenewSubscription) String() string {
 func (*RenewSubscription) ProtoMessage() {}
 
 func (x *RenewSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -907,7 +1004,7 @@ func (x *RenewSubscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSubscription.ProtoReflect.Descriptor instead.
 func (*RenewSubscription) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{9}
+	return file_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RenewSubscription) GetId() string {
@@ -975,7 +1072,7 @@ type ListSubscriptions struct {
 
 func (x *ListSubscriptions) Reset() {
 	*x = ListSubscriptions{}
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1084,7 @@ func (x *ListSubscriptions) String() string {
 func (*ListSubscriptions) ProtoMessage() {}
 
 func (x *ListSubscriptions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1097,7 @@ func (x *ListSubscriptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSubscriptions.ProtoReflect.Descriptor instead.
 func (*ListSubscriptions) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{10}
+	return file_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListSubscriptions) GetAfter() string {
@@ -1022,7 +1119,7 @@ type Subscriptions struct {
 
 func (x *Subscriptions) Reset() {
 	*x = Subscriptions{}
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1034,7 +1131,7 @@ func (x *Subscriptions) String() string {
 func (*Subscriptions) ProtoMessage() {}
 
 func (x *Subscriptions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1047,7 +1144,7 @@ func (x *Subscriptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscriptions.ProtoReflect.Descriptor instead.
 func (*Subscriptions) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{11}
+	return file_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Subscriptions) GetError() *Status {
@@ -1083,7 +1180,7 @@ type ReleaseSubscription struct {
 
 func (x *ReleaseSubscription) Reset() {
 	*x = ReleaseSubscription{}
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1192,7 @@ func (x *ReleaseSubscription) String() string {
 func (*ReleaseSubscription) ProtoMessage() {}
 
 func (x *ReleaseSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1205,7 @@ func (x *ReleaseSubscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSubscription.ProtoReflect.Descriptor instead.
 func (*ReleaseSubscription) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{12}
+	return file_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReleaseSubscription) GetUser() *User {
@@ -1142,7 +1239,7 @@ type Register struct {
 
 func (x *Register) Reset() {
 	*x = Register{}
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1251,7 @@ func (x *Register) String() string {
 func (*Register) ProtoMessage() {}
 
 func (x *Register) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1264,7 @@ func (x *Register) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Register.ProtoReflect.Descriptor instead.
 func (*Register) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{13}
+	return file_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Register) GetViewer() *User {
@@ -1233,7 +1330,7 @@ type Registers struct {
 
 func (x *Registers) Reset() {
 	*x = Registers{}
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1342,7 @@ func (x *Registers) String() string {
 func (*Registers) ProtoMessage() {}
 
 func (x *Registers) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1355,7 @@ func (x *Registers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registers.ProtoReflect.Descriptor instead.
 func (*Registers) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{14}
+	return file_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Registers) GetViewer() *User {
@@ -1310,7 +1407,7 @@ type Wanted struct {
 
 func (x *Wanted) Reset() {
 	*x = Wanted{}
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1419,7 @@ func (x *Wanted) String() string {
 func (*Wanted) ProtoMessage() {}
 
 func (x *Wanted) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1432,7 @@ func (x *Wanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wanted.ProtoReflect.Descriptor instead.
 func (*Wanted) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{15}
+	return file_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Wanted) GetUser() *User {
@@ -1383,7 +1480,7 @@ type Unregister struct {
 
 func (x *Unregister) Reset() {
 	*x = Unregister{}
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1395,7 +1492,7 @@ func (x *Unregister) String() string {
 func (*Unregister) ProtoMessage() {}
 
 func (x *Unregister) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1408,7 +1505,7 @@ func (x *Unregister) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unregister.ProtoReflect.Descriptor instead.
 func (*Unregister) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{16}
+	return file_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Unregister) GetGateway() string {
@@ -1435,7 +1532,7 @@ type Recheck struct {
 
 func (x *Recheck) Reset() {
 	*x = Recheck{}
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1447,7 +1544,7 @@ func (x *Recheck) String() string {
 func (*Recheck) ProtoMessage() {}
 
 func (x *Recheck) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1460,7 +1557,7 @@ func (x *Recheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recheck.ProtoReflect.Descriptor instead.
 func (*Recheck) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{17}
+	return file_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Recheck) GetTenant() []byte {
@@ -1480,7 +1577,7 @@ type ListBlocks struct {
 
 func (x *ListBlocks) Reset() {
 	*x = ListBlocks{}
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1492,7 +1589,7 @@ func (x *ListBlocks) String() string {
 func (*ListBlocks) ProtoMessage() {}
 
 func (x *ListBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1505,7 +1602,7 @@ func (x *ListBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlocks.ProtoReflect.Descriptor instead.
 func (*ListBlocks) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{18}
+	return file_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListBlocks) GetPages() bool {
@@ -1533,7 +1630,7 @@ type Blocks struct {
 
 func (x *Blocks) Reset() {
 	*x = Blocks{}
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1642,7 @@ func (x *Blocks) String() string {
 func (*Blocks) ProtoMessage() {}
 
 func (x *Blocks) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1655,7 @@ func (x *Blocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Blocks.ProtoReflect.Descriptor instead.
 func (*Blocks) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{19}
+	return file_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Blocks) GetError() *Status {
@@ -1595,7 +1692,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1704,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1717,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{20}
+	return file_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetPolicy) GetPolicy() *Policy {
@@ -1661,7 +1758,7 @@ type PolicySet struct {
 
 func (x *PolicySet) Reset() {
 	*x = PolicySet{}
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1673,7 +1770,7 @@ func (x *PolicySet) String() string {
 func (*PolicySet) ProtoMessage() {}
 
 func (x *PolicySet) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1686,7 +1783,7 @@ func (x *PolicySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicySet.ProtoReflect.Descriptor instead.
 func (*PolicySet) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{21}
+	return file_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PolicySet) GetError() *Status {
@@ -1721,7 +1818,7 @@ type Notify struct {
 
 func (x *Notify) Reset() {
 	*x = Notify{}
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1733,7 +1830,7 @@ func (x *Notify) String() string {
 func (*Notify) ProtoMessage() {}
 
 func (x *Notify) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1746,7 +1843,7 @@ func (x *Notify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notify.ProtoReflect.Descriptor instead.
 func (*Notify) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{22}
+	return file_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Notify) GetPublisher() *User {
@@ -1832,7 +1929,7 @@ type Routed struct {
 
 func (x *Routed) Reset() {
 	*x = Routed{}
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1941,7 @@ func (x *Routed) String() string {
 func (*Routed) ProtoMessage() {}
 
 func (x *Routed) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +1954,7 @@ func (x *Routed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routed.ProtoReflect.Descriptor instead.
 func (*Routed) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{23}
+	return file_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Routed) GetActor() string {
@@ -1964,7 +2061,7 @@ type Envelope struct {
 
 func (x *Envelope) Reset() {
 	*x = Envelope{}
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2073,7 @@ func (x *Envelope) String() string {
 func (*Envelope) ProtoMessage() {}
 
 func (x *Envelope) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2086,7 @@ func (x *Envelope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Envelope.ProtoReflect.Descriptor instead.
 func (*Envelope) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{24}
+	return file_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Envelope) GetProtocol() uint32 {
@@ -2130,7 +2227,7 @@ type HandoffBegin struct {
 
 func (x *HandoffBegin) Reset() {
 	*x = HandoffBegin{}
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2239,7 @@ func (x *HandoffBegin) String() string {
 func (*HandoffBegin) ProtoMessage() {}
 
 func (x *HandoffBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2252,7 @@ func (x *HandoffBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffBegin.ProtoReflect.Descriptor instead.
 func (*HandoffBegin) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{25}
+	return file_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HandoffBegin) GetShard() uint32 {
@@ -2182,7 +2279,7 @@ type HandoffEnd struct {
 
 func (x *HandoffEnd) Reset() {
 	*x = HandoffEnd{}
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2194,7 +2291,7 @@ func (x *HandoffEnd) String() string {
 func (*HandoffEnd) ProtoMessage() {}
 
 func (x *HandoffEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2207,7 +2304,7 @@ func (x *HandoffEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffEnd.ProtoReflect.Descriptor instead.
 func (*HandoffEnd) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{26}
+	return file_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *HandoffEnd) GetShard() uint32 {
@@ -2236,7 +2333,7 @@ type Holdings struct {
 
 func (x *Holdings) Reset() {
 	*x = Holdings{}
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2345,7 @@ func (x *Holdings) String() string {
 func (*Holdings) ProtoMessage() {}
 
 func (x *Holdings) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2358,7 @@ func (x *Holdings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holdings.ProtoReflect.Descriptor instead.
 func (*Holdings) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{27}
+	return file_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Holdings) GetShards() []byte {
@@ -2289,7 +2386,7 @@ type Serving struct {
 
 func (x *Serving) Reset() {
 	*x = Serving{}
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2398,7 @@ func (x *Serving) String() string {
 func (*Serving) ProtoMessage() {}
 
 func (x *Serving) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2411,7 @@ func (x *Serving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Serving.ProtoReflect.Descriptor instead.
 func (*Serving) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{28}
+	return file_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Serving) GetShards() []byte {
@@ -2334,7 +2431,7 @@ type Barrier struct {
 
 func (x *Barrier) Reset() {
 	*x = Barrier{}
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2443,7 @@ func (x *Barrier) String() string {
 func (*Barrier) ProtoMessage() {}
 
 func (x *Barrier) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2456,7 @@ func (x *Barrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
 func (*Barrier) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{29}
+	return file_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Barrier) GetLoginsWait() bool {
@@ -2379,7 +2476,7 @@ type HandoffState struct {
 
 func (x *HandoffState) Reset() {
 	*x = HandoffState{}
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2391,7 +2488,7 @@ func (x *HandoffState) String() string {
 func (*HandoffState) ProtoMessage() {}
 
 func (x *HandoffState) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2404,7 +2501,7 @@ func (x *HandoffState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffState.ProtoReflect.Descriptor instead.
 func (*HandoffState) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{30}
+	return file_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *HandoffState) GetState() uint32 {
@@ -2432,7 +2529,7 @@ type Adopt struct {
 
 func (x *Adopt) Reset() {
 	*x = Adopt{}
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2444,7 +2541,7 @@ func (x *Adopt) String() string {
 func (*Adopt) ProtoMessage() {}
 
 func (x *Adopt) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2457,7 +2554,7 @@ func (x *Adopt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adopt.ProtoReflect.Descriptor instead.
 func (*Adopt) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{31}
+	return file_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Adopt) GetElements() []*Element {
@@ -2535,7 +2632,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2644,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2560,7 +2657,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{32}
+	return file_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Host) GetEndpoint() string {
@@ -2594,7 +2691,7 @@ type Adopted struct {
 
 func (x *Adopted) Reset() {
 	*x = Adopted{}
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2606,7 +2703,7 @@ func (x *Adopted) String() string {
 func (*Adopted) ProtoMessage() {}
 
 func (x *Adopted) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2619,7 +2716,7 @@ func (x *Adopted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adopted.ProtoReflect.Descriptor instead.
 func (*Adopted) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{33}
+	return file_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Adopted) GetError() *Status {
@@ -2650,7 +2747,7 @@ type InterestDigest struct {
 
 func (x *InterestDigest) Reset() {
 	*x = InterestDigest{}
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2662,7 +2759,7 @@ func (x *InterestDigest) String() string {
 func (*InterestDigest) ProtoMessage() {}
 
 func (x *InterestDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2675,7 +2772,7 @@ func (x *InterestDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestDigest.ProtoReflect.Descriptor instead.
 func (*InterestDigest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{34}
+	return file_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *InterestDigest) GetGateway() string {
@@ -2725,7 +2822,7 @@ type InterestDiff struct {
 
 func (x *InterestDiff) Reset() {
 	*x = InterestDiff{}
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +2834,7 @@ func (x *InterestDiff) String() string {
 func (*InterestDiff) ProtoMessage() {}
 
 func (x *InterestDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +2847,7 @@ func (x *InterestDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestDiff.ProtoReflect.Descriptor instead.
 func (*InterestDiff) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{35}
+	return file_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *InterestDiff) GetShards() []byte {
@@ -2787,7 +2884,7 @@ type InterestReset struct {
 
 func (x *InterestReset) Reset() {
 	*x = InterestReset{}
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2799,7 +2896,7 @@ func (x *InterestReset) String() string {
 func (*InterestReset) ProtoMessage() {}
 
 func (x *InterestReset) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2812,7 +2909,7 @@ func (x *InterestReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestReset.ProtoReflect.Descriptor instead.
 func (*InterestReset) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{36}
+	return file_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *InterestReset) GetGateway() string {
@@ -2851,7 +2948,7 @@ type EndpointWatch struct {
 
 func (x *EndpointWatch) Reset() {
 	*x = EndpointWatch{}
-	mi := &file_node_proto_msgTypes[37]
+	mi := &file_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2863,7 +2960,7 @@ func (x *EndpointWatch) String() string {
 func (*EndpointWatch) ProtoMessage() {}
 
 func (x *EndpointWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[37]
+	mi := &file_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2876,7 +2973,7 @@ func (x *EndpointWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointWatch.ProtoReflect.Descriptor instead.
 func (*EndpointWatch) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{37}
+	return file_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *EndpointWatch) GetUser() *User {
@@ -2932,7 +3029,7 @@ type EndpointWatched struct {
 
 func (x *EndpointWatched) Reset() {
 	*x = EndpointWatched{}
-	mi := &file_node_proto_msgTypes[38]
+	mi := &file_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2944,7 +3041,7 @@ func (x *EndpointWatched) String() string {
 func (*EndpointWatched) ProtoMessage() {}
 
 func (x *EndpointWatched) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[38]
+	mi := &file_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2957,7 +3054,7 @@ func (x *EndpointWatched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointWatched.ProtoReflect.Descriptor instead.
 func (*EndpointWatched) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{38}
+	return file_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *EndpointWatched) GetError() *Status {
@@ -2992,7 +3089,7 @@ type FindEndpoint struct {
 
 func (x *FindEndpoint) Reset() {
 	*x = FindEndpoint{}
-	mi := &file_node_proto_msgTypes[39]
+	mi := &file_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3101,7 @@ func (x *FindEndpoint) String() string {
 func (*FindEndpoint) ProtoMessage() {}
 
 func (x *FindEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[39]
+	mi := &file_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3114,7 @@ func (x *FindEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindEndpoint.ProtoReflect.Descriptor instead.
 func (*FindEndpoint) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{39}
+	return file_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FindEndpoint) GetUser() *User {
@@ -3046,7 +3143,7 @@ type EndpointFound struct {
 
 func (x *EndpointFound) Reset() {
 	*x = EndpointFound{}
-	mi := &file_node_proto_msgTypes[40]
+	mi := &file_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3058,7 +3155,7 @@ func (x *EndpointFound) String() string {
 func (*EndpointFound) ProtoMessage() {}
 
 func (x *EndpointFound) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[40]
+	mi := &file_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3071,7 +3168,7 @@ func (x *EndpointFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointFound.ProtoReflect.Descriptor instead.
 func (*EndpointFound) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{40}
+	return file_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EndpointFound) GetEndpoint() string {
@@ -3114,7 +3211,7 @@ type EndpointPublish struct {
 
 func (x *EndpointPublish) Reset() {
 	*x = EndpointPublish{}
-	mi := &file_node_proto_msgTypes[41]
+	mi := &file_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3223,7 @@ func (x *EndpointPublish) String() string {
 func (*EndpointPublish) ProtoMessage() {}
 
 func (x *EndpointPublish) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[41]
+	mi := &file_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3236,7 @@ func (x *EndpointPublish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointPublish.ProtoReflect.Descriptor instead.
 func (*EndpointPublish) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{41}
+	return file_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EndpointPublish) GetUser() *User {
@@ -3175,7 +3272,7 @@ type EndpointAck struct {
 
 func (x *EndpointAck) Reset() {
 	*x = EndpointAck{}
-	mi := &file_node_proto_msgTypes[42]
+	mi := &file_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3187,7 +3284,7 @@ func (x *EndpointAck) String() string {
 func (*EndpointAck) ProtoMessage() {}
 
 func (x *EndpointAck) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[42]
+	mi := &file_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3200,7 +3297,7 @@ func (x *EndpointAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointAck.ProtoReflect.Descriptor instead.
 func (*EndpointAck) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{42}
+	return file_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EndpointAck) GetUser() *User {
@@ -3232,7 +3329,7 @@ type EndpointAcked struct {
 
 func (x *EndpointAcked) Reset() {
 	*x = EndpointAcked{}
-	mi := &file_node_proto_msgTypes[43]
+	mi := &file_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +3341,7 @@ func (x *EndpointAcked) String() string {
 func (*EndpointAcked) ProtoMessage() {}
 
 func (x *EndpointAcked) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[43]
+	mi := &file_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +3354,7 @@ func (x *EndpointAcked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointAcked.ProtoReflect.Descriptor instead.
 func (*EndpointAcked) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{43}
+	return file_node_proto_rawDescGZIP(), []int{45}
 }
 
 // TicketUse performs an operation on a ticket at the gateway that issued it. Operations that a client waits for are
@@ -3273,7 +3370,7 @@ type TicketUse struct {
 
 func (x *TicketUse) Reset() {
 	*x = TicketUse{}
-	mi := &file_node_proto_msgTypes[44]
+	mi := &file_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3285,7 +3382,7 @@ func (x *TicketUse) String() string {
 func (*TicketUse) ProtoMessage() {}
 
 func (x *TicketUse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[44]
+	mi := &file_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3298,7 +3395,7 @@ func (x *TicketUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketUse.ProtoReflect.Descriptor instead.
 func (*TicketUse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{44}
+	return file_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TicketUse) GetTicket() string {
@@ -3332,7 +3429,7 @@ type TicketHolder struct {
 
 func (x *TicketHolder) Reset() {
 	*x = TicketHolder{}
-	mi := &file_node_proto_msgTypes[45]
+	mi := &file_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3344,7 +3441,7 @@ func (x *TicketHolder) String() string {
 func (*TicketHolder) ProtoMessage() {}
 
 func (x *TicketHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[45]
+	mi := &file_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3357,7 +3454,7 @@ func (x *TicketHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketHolder.ProtoReflect.Descriptor instead.
 func (*TicketHolder) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{45}
+	return file_node_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TicketHolder) GetIdentity() []byte {
@@ -3386,7 +3483,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_node_proto_msgTypes[46]
+	mi := &file_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3398,7 +3495,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[46]
+	mi := &file_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3411,7 +3508,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{46}
+	return file_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Superseded) GetUser() *User {
@@ -3445,7 +3542,7 @@ type AccountChanged struct {
 
 func (x *AccountChanged) Reset() {
 	*x = AccountChanged{}
-	mi := &file_node_proto_msgTypes[47]
+	mi := &file_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3457,7 +3554,7 @@ func (x *AccountChanged) String() string {
 func (*AccountChanged) ProtoMessage() {}
 
 func (x *AccountChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[47]
+	mi := &file_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3470,7 +3567,7 @@ func (x *AccountChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountChanged.ProtoReflect.Descriptor instead.
 func (*AccountChanged) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{47}
+	return file_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AccountChanged) GetUser() *User {
@@ -3534,7 +3631,12 @@ const file_node_proto_rawDesc = "" +
 	"\x05since\x18\x8c\x01 \x01(\x03R\x05since\x12\x18\n" +
 	"\afree_at\x18\x8d\x01 \x01(\x03R\x06freeAt\x12&\n" +
 	"\x0elocation_until\x18\xb4\x01 \x01(\x03R\rlocationUntil\x12\x1c\n" +
-	"\ttime_zone\x18\xb5\x01 \x01(\tR\btimeZone\"\xc5\x02\n" +
+	"\ttime_zone\x18\xb5\x01 \x01(\tR\btimeZone\"Z\n" +
+	"\x05Reads\x12%\n" +
+	"\x04read\x18\x01 \x01(\v2\x11.rollcall.v1.ReadR\x04read\x12*\n" +
+	"\x05users\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\x05users\"8\n" +
+	"\tPresences\x12+\n" +
+	"\x05items\x18\x01 \x03(\v2\x15.rollcall.v1.PresenceR\x05items\"\xc5\x02\n" +
 	"\tSubscribe\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12&\n" +
 	"\x03add\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\x03add\x12,\n" +
@@ -3784,7 +3886,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_node_proto_goTypes = []any{
 	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
 	(*Status)(nil),              // 1: rollcall.v1.Status
@@ -3793,124 +3895,129 @@ var file_node_proto_goTypes = []any{
 	(*Published)(nil),           // 4: rollcall.v1.Published
 	(*Read)(nil),                // 5: rollcall.v1.Read
 	(*Presence)(nil),            // 6: rollcall.v1.Presence
-	(*Subscribe)(nil),           // 7: rollcall.v1.Subscribe
-	(*Subscribed)(nil),          // 8: rollcall.v1.Subscribed
-	(*KeepSubscription)(nil),    // 9: rollcall.v1.KeepSubscription
-	(*RenewSubscription)(nil),   // 10: rollcall.v1.RenewSubscription
-	(*ListSubscriptions)(nil),   // 11: rollcall.v1.ListSubscriptions
-	(*Subscriptions)(nil),       // 12: rollcall.v1.Subscriptions
-	(*ReleaseSubscription)(nil), // 13: rollcall.v1.ReleaseSubscription
-	(*Register)(nil),            // 14: rollcall.v1.Register
-	(*Registers)(nil),           // 15: rollcall.v1.Registers
-	(*Wanted)(nil),              // 16: rollcall.v1.Wanted
-	(*Unregister)(nil),          // 17: rollcall.v1.Unregister
-	(*Recheck)(nil),             // 18: rollcall.v1.Recheck
-	(*ListBlocks)(nil),          // 19: rollcall.v1.ListBlocks
-	(*Blocks)(nil),              // 20: rollcall.v1.Blocks
-	(*SetPolicy)(nil),           // 21: rollcall.v1.SetPolicy
-	(*PolicySet)(nil),           // 22: rollcall.v1.PolicySet
-	(*Notify)(nil),              // 23: rollcall.v1.Notify
-	(*Routed)(nil),              // 24: rollcall.v1.Routed
-	(*Envelope)(nil),            // 25: rollcall.v1.Envelope
-	(*HandoffBegin)(nil),        // 26: rollcall.v1.HandoffBegin
-	(*HandoffEnd)(nil),          // 27: rollcall.v1.HandoffEnd
-	(*Holdings)(nil),            // 28: rollcall.v1.Holdings
-	(*Serving)(nil),             // 29: rollcall.v1.Serving
-	(*Barrier)(nil),             // 30: rollcall.v1.Barrier
-	(*HandoffState)(nil),        // 31: rollcall.v1.HandoffState
-	(*Adopt)(nil),               // 32: rollcall.v1.Adopt
-	(*Host)(nil),                // 33: rollcall.v1.Host
-	(*Adopted)(nil),             // 34: rollcall.v1.Adopted
-	(*InterestDigest)(nil),      // 35: rollcall.v1.InterestDigest
-	(*InterestDiff)(nil),        // 36: rollcall.v1.InterestDiff
-	(*InterestReset)(nil),       // 37: rollcall.v1.InterestReset
-	(*EndpointWatch)(nil),       // 38: rollcall.v1.EndpointWatch
-	(*EndpointWatched)(nil),     // 39: rollcall.v1.EndpointWatched
-	(*FindEndpoint)(nil),        // 40: rollcall.v1.FindEndpoint
-	(*EndpointFound)(nil),       // 41: rollcall.v1.EndpointFound
-	(*EndpointPublish)(nil),     // 42: rollcall.v1.EndpointPublish
-	(*EndpointAck)(nil),         // 43: rollcall.v1.EndpointAck
-	(*EndpointAcked)(nil),       // 44: rollcall.v1.EndpointAcked
-	(*TicketUse)(nil),           // 45: rollcall.v1.TicketUse
-	(*TicketHolder)(nil),        // 46: rollcall.v1.TicketHolder
-	(*Superseded)(nil),          // 47: rollcall.v1.Superseded
-	(*AccountChanged)(nil),      // 48: rollcall.v1.AccountChanged
-	nil,                         // 49: rollcall.v1.Adopt.LostGatewaysEntry
-	nil,                         // 50: rollcall.v1.Adopt.SilentGatewaysEntry
-	nil,                         // 51: rollcall.v1.Adopt.ReportedEntry
-	(*Element)(nil),             // 52: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 53: rollcall.v1.WriteStamp
-	(*Statement)(nil),           // 54: rollcall.v1.Statement
-	(*State)(nil),               // 55: rollcall.v1.State
-	(*User)(nil),                // 56: rollcall.v1.User
-	(*UserRun)(nil),             // 57: rollcall.v1.UserRun
-	(*Policy)(nil),              // 58: rollcall.v1.Policy
-	(*Ending)(nil),              // 59: rollcall.v1.Ending
+	(*Reads)(nil),               // 7: rollcall.v1.Reads
+	(*Presences)(nil),           // 8: rollcall.v1.Presences
+	(*Subscribe)(nil),           // 9: rollcall.v1.Subscribe
+	(*Subscribed)(nil),          // 10: rollcall.v1.Subscribed
+	(*KeepSubscription)(nil),    // 11: rollcall.v1.KeepSubscription
+	(*RenewSubscription)(nil),   // 12: rollcall.v1.RenewSubscription
+	(*ListSubscriptions)(nil),   // 13: rollcall.v1.ListSubscriptions
+	(*Subscriptions)(nil),       // 14: rollcall.v1.Subscriptions
+	(*ReleaseSubscription)(nil), // 15: rollcall.v1.ReleaseSubscription
+	(*Register)(nil),            // 16: rollcall.v1.Register
+	(*Registers)(nil),           // 17: rollcall.v1.Registers
+	(*Wanted)(nil),              // 18: rollcall.v1.Wanted
+	(*Unregister)(nil),          // 19: rollcall.v1.Unregister
+	(*Recheck)(nil),             // 20: rollcall.v1.Recheck
+	(*ListBlocks)(nil),          // 21: rollcall.v1.ListBlocks
+	(*Blocks)(nil),              // 22: rollcall.v1.Blocks
+	(*SetPolicy)(nil),           // 23: rollcall.v1.SetPolicy
+	(*PolicySet)(nil),           // 24: rollcall.v1.PolicySet
+	(*Notify)(nil),              // 25: rollcall.v1.Notify
+	(*Routed)(nil),              // 26: rollcall.v1.Routed
+	(*Envelope)(nil),            // 27: rollcall.v1.Envelope
+	(*HandoffBegin)(nil),        // 28: rollcall.v1.HandoffBegin
+	(*HandoffEnd)(nil),          // 29: rollcall.v1.HandoffEnd
+	(*Holdings)(nil),            // 30: rollcall.v1.Holdings
+	(*Serving)(nil),             // 31: rollcall.v1.Serving
+	(*Barrier)(nil),             // 32: rollcall.v1.Barrier
+	(*HandoffState)(nil),        // 33: rollcall.v1.HandoffState
+	(*Adopt)(nil),               // 34: rollcall.v1.Adopt
+	(*Host)(nil),                // 35: rollcall.v1.Host
+	(*Adopted)(nil),             // 36: rollcall.v1.Adopted
+	(*InterestDigest)(nil),      // 37: rollcall.v1.InterestDigest
+	(*InterestDiff)(nil),        // 38: rollcall.v1.InterestDiff
+	(*InterestReset)(nil),       // 39: rollcall.v1.InterestReset
+	(*EndpointWatch)(nil),       // 40: rollcall.v1.EndpointWatch
+	(*EndpointWatched)(nil),     // 41: rollcall.v1.EndpointWatched
+	(*FindEndpoint)(nil),        // 42: rollcall.v1.FindEndpoint
+	(*EndpointFound)(nil),       // 43: rollcall.v1.EndpointFound
+	(*EndpointPublish)(nil),     // 44: rollcall.v1.EndpointPublish
+	(*EndpointAck)(nil),         // 45: rollcall.v1.EndpointAck
+	(*EndpointAcked)(nil),       // 46: rollcall.v1.EndpointAcked
+	(*TicketUse)(nil),           // 47: rollcall.v1.TicketUse
+	(*TicketHolder)(nil),        // 48: rollcall.v1.TicketHolder
+	(*Superseded)(nil),          // 49: rollcall.v1.Superseded
+	(*AccountChanged)(nil),      // 50: rollcall.v1.AccountChanged
+	nil,                         // 51: rollcall.v1.Adopt.LostGatewaysEntry
+	nil,                         // 52: rollcall.v1.Adopt.SilentGatewaysEntry
+	nil,                         // 53: rollcall.v1.Adopt.ReportedEntry
+	(*Element)(nil),             // 54: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 55: rollcall.v1.WriteStamp
+	(*Statement)(nil),           // 56: rollcall.v1.Statement
+	(*State)(nil),               // 57: rollcall.v1.State
+	(*User)(nil),                // 58: rollcall.v1.User
+	(*UserRun)(nil),             // 59: rollcall.v1.UserRun
+	(*Policy)(nil),              // 60: rollcall.v1.Policy
+	(*Ending)(nil),              // 61: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
-	52, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	54, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	53, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
-	54, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
+	55, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	56, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
 	1,  // 4: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	55, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	52, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
-	56, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	57, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	54, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
+	58, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
 	1,  // 8: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	56, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	55, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	57, // 11: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	57, // 12: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	53, // 13: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 14: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	57, // 15: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	57, // 16: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	52, // 17: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	53, // 18: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	53, // 19: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 20: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	52, // 21: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	56, // 22: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	56, // 23: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	56, // 24: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
-	16, // 25: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	56, // 26: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
-	1,  // 27: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	57, // 28: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	58, // 29: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	53, // 30: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 31: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	58, // 32: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	56, // 33: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
-	24, // 34: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
-	23, // 35: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
-	24, // 36: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	52, // 37: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	55, // 38: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
-	33, // 39: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
-	14, // 40: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
-	49, // 41: rollcall.v1.Adopt.lost_gateways:type_name -> rollcall.v1.Adopt.LostGatewaysEntry
-	50, // 42: rollcall.v1.Adopt.silent_gateways:type_name -> rollcall.v1.Adopt.SilentGatewaysEntry
-	59, // 43: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
-	51, // 44: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
-	1,  // 45: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	56, // 46: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	57, // 47: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	57, // 48: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	53, // 49: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 50: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	56, // 51: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	56, // 52: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
-	3,  // 53: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	56, // 54: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
-	0,  // 55: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	56, // 56: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	56, // 57: rollcall.v1.AccountChanged.user:type_name -> rollcall.v1.User
-	58, // [58:58] is the sub-list for method output_type
-	58, // [58:58] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	58, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	57, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	5,  // 11: rollcall.v1.Reads.read:type_name -> rollcall.v1.Read
+	59, // 12: rollcall.v1.Reads.users:type_name -> rollcall.v1.UserRun
+	6,  // 13: rollcall.v1.Presences.items:type_name -> rollcall.v1.Presence
+	59, // 14: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	59, // 15: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	55, // 16: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 17: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
+	59, // 18: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	59, // 19: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	54, // 20: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	55, // 21: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	55, // 22: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 23: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
+	54, // 24: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	58, // 25: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	58, // 26: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	58, // 27: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	18, // 28: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
+	58, // 29: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	1,  // 30: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
+	59, // 31: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	60, // 32: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	55, // 33: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 34: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
+	60, // 35: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	58, // 36: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	26, // 37: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
+	25, // 38: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
+	26, // 39: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
+	54, // 40: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	57, // 41: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	35, // 42: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
+	16, // 43: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
+	51, // 44: rollcall.v1.Adopt.lost_gateways:type_name -> rollcall.v1.Adopt.LostGatewaysEntry
+	52, // 45: rollcall.v1.Adopt.silent_gateways:type_name -> rollcall.v1.Adopt.SilentGatewaysEntry
+	61, // 46: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	53, // 47: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
+	1,  // 48: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	58, // 49: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	59, // 50: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	59, // 51: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	55, // 52: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 53: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	58, // 54: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	58, // 55: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 56: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	58, // 57: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 58: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	58, // 59: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	58, // 60: rollcall.v1.AccountChanged.user:type_name -> rollcall.v1.User
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3925,7 +4032,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   51,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -16,7 +16,13 @@ import (
 //
 // In all methods of the feed, the zero tenant stands for the changes of all tenants.
 func (s *Store) Changes(t presence.TenantID, after feed.Token, limit int) ([]feed.Change, feed.Token, error) {
-	return s.feed.Changes(t, after, limit)
+	return s.ChangesOf(t, nil, after, limit)
+}
+
+// ChangesOf is like Changes, but omits the changes of users outside the wanted shards, unless that is nil. A page's
+// first change is never omitted, so only a reader that has caught up gets an empty page.
+func (s *Store) ChangesOf(t presence.TenantID, wanted *shard.Set, after feed.Token, limit int) ([]feed.Change, feed.Token, error) {
+	return s.feed.Changes(t, wanted, after, limit)
 }
 
 // FeedStart returns the position before the oldest stored change of a tenant.

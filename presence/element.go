@@ -260,7 +260,11 @@ type Version uint64
 func (v Version) Millis() int64 { return int64(v >> counterBits) }
 
 // String returns "A" followed by 20 digits, so that versions sort correctly as text.
-func (v Version) String() string { return fmt.Sprintf("A%020d", uint64(v)) }
+func (v Version) String() string {
+	var room [20]byte
+	number := strconv.AppendUint(room[:0], uint64(v), 10)
+	return "A00000000000000000000"[:21-len(number)] + string(number)
+}
 
 // ParseVersion parses the format of [Version.String]. It returns [ErrValue] for any other text.
 func ParseVersion(s string) (Version, error) {

@@ -52,6 +52,9 @@ type UserID struct {
 // bytes of [A-Za-z0-9:._@+-]. "8:orgid:<guid>" is converted to lower case; other kinds keep their case. A bare GUID
 // stands for "8:orgid:<guid>". Errors wrap [ErrBadID].
 func ParseMRI(s string) (string, error) {
+	if id, _, ok := parseGUID(s); ok { // programs send long lists of these
+		return OrgMRI(id), nil
+	}
 	mri, err := parseMRI(s)
 	if err == nil {
 		return mri, nil

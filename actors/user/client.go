@@ -2,9 +2,7 @@ package user
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"rollcall/actors/env"
@@ -74,34 +72,17 @@ func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []p
 	if err != nil {
 		return nil, err
 	}
-	out := make([]write.Snapshot, len(users))
-	errs := make([]error, len(users))
-	msg := &messages.Read{Viewer: messages.FromUser(viewer), Times: times}
 	deadline, _ := ctx.Deadline()
-	var wg sync.WaitGroup
-	for i, u := range users {
-		if out[i].User = u; hiding && u != viewer {
-			continue
-		}
-		wg.Add(1)
-		c.Env.Node.Ask(mailbox.User(u), msg, time.Until(deadline), func(a any, err error) {
-			defer wg.Done()
-			p, ok := a.(*messages.Presence)
-			if err != nil || !ok {
-				errs[i] = err
-				return
-			}
-			out[i].Version, out[i].State = presence.Version(p.Version), messages.ToState(p.State)
-			out[i].Since, out[i].FreeAt, out[i].LocationUntil, out[i].TimeZone = p.Since, p.FreeAt, p.LocationUntil, p.TimeZone
-		})
+	done := make(chan struct{})
+	b := newBatch(c.Env.Node, &messages.Read{Viewer: messages.FromUser(viewer), Times: times}, users, deadline, func(*batch) { close(done) })
+	b.start(func(u presence.UserID) bool { return hiding && u != viewer })
+	timeout := time.NewTimer(time.Until(deadline))
+	defer timeout.Stop()
+	select {
+	case <-done:
+	case <-timeout.C:
 	}
-	wg.Wait()
-	for _, err := range errs {
-		if err == nil {
-			return out, nil
-		}
-	}
-	return out, errors.Join(errs...)
+	return b.results()
 }
 
 // Blocks returns the users whom u has blocked.

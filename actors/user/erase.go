@@ -155,7 +155,8 @@ func (r *record) erasureStamp(m *messages.Erase, marker presence.Stamp) (presenc
 // beingErased reports whether an erasure has begun that the record does not reflect yet, for example because no disk can
 // store it.
 func (r *record) beingErased() bool {
-	return r.env.Tables.BeingErasedAt(r.id) > r.Erased() || r.dueTenantErasure() != 0
+	at := r.env.Tables.BeingErasedAt(r.id) // nearly always 0, which spares a read the search of the record
+	return at != 0 && at > r.Erased() || r.dueTenantErasure() != 0
 }
 
 // dueTenantErasure returns the version of the tenant's erasure if the record has anything that it covers, and otherwise 0.

@@ -71,6 +71,7 @@ func NewOwner(c Config) *Owner {
 	o.inquiries.env, o.inquiries.holders = c.Env, &o.holders
 	cluster.Handle(c.Node, o.onRegisters)
 	c.Node.Spread(new(messages.Registers), "endpoint", o.onEncodedRegisters)
+	cluster.Handle(c.Node, o.onReads)
 	cluster.Handle(c.Node, o.onInterestDigest)
 	cluster.Handle(c.Node, o.onInterestReset)
 	return o

@@ -6,6 +6,7 @@ import (
 
 	"rollcall/actors/interest"
 	"rollcall/actors/numbering"
+	"rollcall/actors/write"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -131,7 +132,7 @@ func (w *watchers) setHiding(hiding bool) {
 
 // addTimes sets the times in the answer to a read. The start of a status such as Away reveals when the user was
 // last active, so Since is left out if the user or the tenant hides the last-seen time.
-func (r *record) addTimes(a *messages.Presence, viewer presence.UserID, now time.Time) {
+func (r *record) addTimes(a *write.Snapshot, viewer presence.UserID, now time.Time) {
 	if !r.hidesLastSeen() {
 		a.Since = r.state.Since
 	}

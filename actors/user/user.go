@@ -80,22 +80,30 @@ func (o *Owner) Spawn(a mailbox.Address, m *mailbox.Mailbox) actor.Actor {
 	return u
 }
 
-// Shortcut implements mailbox.TurnHooks. A login registers with many users who are not in the processor's cache, so it pays
-// to leave protoactor's context untouched.
+// Shortcut implements mailbox.TurnHooks. A login or a read reaches many users who are not in the processor's cache, so it
+// pays to leave protoactor's context untouched.
 func (u *user) Shortcut(msg any) bool {
-	m, is := msg.(*messages.Register)
-	if !is {
-		return false
+	switch m := msg.(type) {
+	case *messages.Register:
+		if !u.canShow() {
+			return false
+		}
+		if u.onRegister(m) {
+			u.settle()
+		}
+		return true
+	case *batchItem:
+		u.onBatchItem(m)
+		return true
 	}
+	return false
+}
+
+// canShow reports whether the record in memory may be shown to a viewer. If not, the user is being read from the store.
+func (u *user) canShow() bool {
 	u.refresh()
 	u.refreshAfterJoin()
-	if u.loading != nil {
-		return false
-	}
-	if u.onRegister(m) {
-		u.settle()
-	}
-	return true
+	return u.loading == nil
 }
 
 // Drained implements mailbox.TurnHooks.
@@ -200,7 +208,7 @@ func (u *user) serve(ctx actor.Context) {
 	case *messages.Unregister:
 		u.watchers.onUnregister(m)
 	case *messages.Read:
-		ctx.Respond(u.watchers.read(m))
+		ctx.Respond(u.onRead(m))
 	case *messages.ListWatchers:
 		ctx.Respond(u.watchers.list(m.Gateway))
 	case *messages.ListBlocks:

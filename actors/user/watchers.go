@@ -301,29 +301,29 @@ func (w *watchers) seen(v presence.View) presence.State {
 	return w.record.state.Public().Seen(v)
 }
 
-func (w *watchers) read(m *messages.Read) *messages.Presence {
-	a := &messages.Presence{User: messages.FromUser(w.record.id), Version: uint64(w.record.version)}
-	view := w.decide(viewerID(m.Viewer))
-	state := w.seen(view)
-	if viewerID(m.Viewer) == w.record.id && w.record.version != 0 {
-		state, _ = w.record.aggregate(w.record.env.Now())
-		if state.Visible(w.record.state) {
-			state = w.record.state
+// read sets s, except for its User, to what a viewer may see. With times it includes Since and the like.
+func (w *watchers) read(viewer presence.UserID, times bool, s *write.Snapshot) {
+	r := w.record
+	view := w.decide(viewer)
+	s.Version = r.version
+	s.State = w.seen(view)
+	if viewer == r.id && r.version != 0 {
+		s.State, _ = r.aggregate(r.env.Now())
+		if s.State.Visible(r.state) {
+			s.State = r.state
 		}
 	}
-	switch r := w.record; {
+	switch {
 	case view == presence.Unknown || r.withheld() || view == presence.Hidden && !r.hidesLastSeen():
-		a.Version = 0 // a version would reveal when a hidden user last changed
-	case r.version != 0 && w.masks(viewerID(m.Viewer), view):
-		a.Version = uint64(w.mask(w.public().version))
+		s.Version = 0 // a version would reveal when a hidden user last changed
+	case r.version != 0 && w.masks(viewer, view):
+		s.Version = w.mask(w.public().version)
 	}
-	if m.Times && view == presence.Full && !w.record.withheld() && !w.record.gone {
-		w.record.addTimes(a, viewerID(m.Viewer), w.record.env.Now())
+	if times && view == presence.Full && !r.withheld() && !r.gone {
+		r.addTimes(s, viewer, r.env.Now())
 	}
-	state.Since, state.Basis = 0, presence.Basis{}
-	state.Hiding = w.hiding && viewerID(m.Viewer) == w.record.id
-	a.State = messages.FromState(state)
-	return a
+	s.State.Since, s.State.Basis = 0, presence.Basis{}
+	s.State.Hiding = w.hiding && viewer == r.id
 }
 
 // send delivers an offer to a single endpoint.

@@ -17,5 +17,6 @@ const (
 	RestrictionsProtocol  = 12 // the rows that keep a restriction in force until a request lifts it
 	ChangeNoticesProtocol = 12 // the message AccountChanged
 	TenuresProtocol       = 12 // the rows that lead a reused name to its new holder
+	ReadsProtocol         = 12 // the message Reads
 	QuietProtocol         = 12 // the longer wait for a quiet device of a lost gateway
 )

@@ -68,41 +68,76 @@ func (f *Front) take(id *auth.Identity, rate limit.Rate, bucket func(*caller) *l
 
 // Targets parses a list of users like ParseTargets, and counts them against the caller's quota like TakeTargets.
 func (f *Front) Targets(id *auth.Identity, names []string, most int, more *messages.Error) ([]presence.UserID, error) {
-	users, err := ParseTargets(id, names, most, more)
+	list, err := f.TargetList(id, names, most, more)
+	return list.Users, err
+}
+
+// UserList is a list of users in a request. Its slices have one element for each entry.
+type UserList struct {
+	Texts []string // as the client wrote them
+	Users []presence.UserID
+	Names []string // the name or address in the text; empty for an id
+}
+
+// TargetList is like Targets, but also returns how the users were written.
+func (f *Front) TargetList(id *auth.Identity, texts []string, most int, more *messages.Error) (UserList, error) {
+	list, err := parseList(id, texts, most, more)
 	if err != nil {
-		return nil, err
+		return UserList{}, err
 	}
-	refused, err := f.takeTargets(id, users)
+	refused, err := f.takeTargets(id, list.Users)
 	if err != nil {
-		err = AboutUsers(err, parse.List(names...), refused)
+		err = AboutUsers(err, list.Texts, refused)
 	}
-	return users, err
+	return list, err
+}
+
+// NamesByUser is like UserNames for a list that is parsed already.
+func (l *UserList) NamesByUser(id *auth.Identity) map[presence.UserID]string {
+	if !id.MayName() {
+		return nil
+	}
+	names := make(map[presence.UserID]string)
+	if id.UserName != "" {
+		names[id.User] = id.UserName
+	}
+	for i, name := range l.Names {
+		if name != "" {
+			names[l.Users[i]] = name
+		}
+	}
+	return names
 }
 
 // ParseTargets parses a list of users. The last two arguments are the maximum length of the list and the error to
 // return if it is longer.
 func ParseTargets(id *auth.Identity, names []string, most int, more *messages.Error) ([]presence.UserID, error) {
+	list, err := parseList(id, names, most, more)
+	return list.Users, err
+}
+
+func parseList(id *auth.Identity, names []string, most int, more *messages.Error) (UserList, error) {
 	names = parse.List(names...)
 	if len(names) > most {
-		return nil, more.With(fmt.Sprintf("%d users in one request, at most %d", len(names), most))
+		return UserList{}, more.With(fmt.Sprintf("%d users in one request, at most %d", len(names), most))
 	}
-	users := make([]presence.UserID, len(names))
+	list := UserList{Texts: names, Users: make([]presence.UserID, len(names)), Names: make([]string, len(names))}
 	var invalid []int
-	for i, name := range names {
-		u, err := ParseUser(id, name)
+	for i, text := range names {
+		u, name, err := id.ParseUser(text)
 		if err != nil {
 			invalid = append(invalid, i)
 		}
-		users[i] = u
+		list.Users[i], list.Names[i] = u, name
 	}
 	if len(invalid) > 0 {
 		text := fmt.Sprintf("%.64q is not a valid user id: want 8:orgid:<guid>, or <tenant>/8:orgid:<guid>", names[invalid[0]])
 		if strings.Contains(names[invalid[0]], "@") {
 			text += ", or a mail address that one person in the directory has"
 		}
-		return nil, AboutUsers(messages.ErrBadID.With(text), names, invalid)
+		return UserList{}, AboutUsers(messages.ErrBadID.With(text), names, invalid)
 	}
-	return users, nil
+	return list, nil
 }
 
 // TakeTargets counts users against the caller's quota of distinct users, and returns ErrEnumeration if the quota is

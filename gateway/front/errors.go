@@ -194,6 +194,11 @@ func WriteJSON(w http.ResponseWriter, status int, body any) {
 		http.Error(w, "internal", http.StatusInternalServerError)
 		return
 	}
+	WriteEncoded(w, status, b)
+}
+
+// WriteEncoded is like WriteJSON for a body that is encoded already.
+func WriteEncoded(w http.ResponseWriter, status int, b []byte) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")

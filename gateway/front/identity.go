@@ -147,16 +147,14 @@ func UserNames(id *auth.Identity, list []string) map[presence.UserID]string {
 	if !id.MayName() {
 		return nil
 	}
-	names := make(map[presence.UserID]string)
-	if id.UserName != "" {
-		names[id.User] = id.UserName
-	}
+	var valid UserList
 	for _, text := range parse.List(list...) {
 		if u, name, err := id.ParseUser(text); err == nil && name != "" {
-			names[u] = name
+			valid.Users = append(valid.Users, u)
+			valid.Names = append(valid.Names, name)
 		}
 	}
-	return names
+	return valid.NamesByUser(id)
 }
 
 // AddressedUsers maps the mail addresses in list that the directory has resolved to the ids of their users. Unlike the id of

@@ -68,7 +68,8 @@ func UnknownNames(ctx context.Context, sys *actors.System, id *auth.Identity, li
 			}
 		}
 	}
-	for _, s := range known {
+	for i := 0; i < len(known) && len(names)+len(ids) > 0; i++ {
+		s := &known[i]
 		if s.Version == 0 {
 			continue
 		}
@@ -85,6 +86,19 @@ func UnknownNames(ctx context.Context, sys *actors.System, id *auth.Identity, li
 		unseen[u] = names[u]
 	}
 	return unseen
+}
+
+// MayBeUnknown reports whether UnknownNames has to look at an entry of a list, whose user was read with version v. name is
+// the name in the text, or empty for an id.
+func MayBeUnknown(text, name string, v presence.Version) bool {
+	if v == 0 {
+		return true
+	}
+	if name != "" || strings.HasPrefix(text, "8:orgid:") {
+		return false
+	}
+	_, asInAnswers := parse.ExactGUID(text)
+	return !asInAnswers
 }
 
 // UnknownList is like UnknownNames, but returns only the names, sorted.

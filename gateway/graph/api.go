@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"maps"
 	"net/http"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"rollcall/directory"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/jsonout"
 )
 
 // Config configures an API.
@@ -197,7 +197,9 @@ func respond(w http.ResponseWriter, t trace, ans answer) {
 	}
 	text, ok := ans.body.(encoded)
 	if !ok {
-		b, err := json.Marshal(ans.body)
+		buffer := jsonout.NewBuffer()
+		defer buffer.Release()
+		b, err := encode(ans.body, buffer)
 		if err != nil {
 			w.WriteHeader(http.StatusInternalServerError)
 			return

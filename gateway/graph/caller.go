@@ -13,11 +13,17 @@ import (
 // user parses a user id. The user must be in the caller's tenant and have a GUID, as all Graph users do. A name is
 // accepted if it is a mail address in the directory, or if the caller's issuer identifies users by name.
 func (c *call) user(id string) (presence.UserID, error) {
-	u, _, err := c.caller.ParseUser(id)
-	if _, hasGUID := u.GUID(); err == nil && (!hasGUID || u.Tenant != c.caller.Tenant) {
-		return presence.UserID{}, presence.ErrBadID
-	}
+	u, _, err := c.namedUser(id)
 	return u, err
+}
+
+// namedUser is like user, but also returns the name or address in id, if it is one.
+func (c *call) namedUser(id string) (u presence.UserID, name string, err error) {
+	u, name, err = c.caller.ParseUser(id)
+	if _, hasGUID := u.GUID(); err == nil && (!hasGUID || u.Tenant != c.caller.Tenant) {
+		return presence.UserID{}, "", presence.ErrBadID
+	}
+	return u, name, err
 }
 
 // subject returns the user that the path refers to.

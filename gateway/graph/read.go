@@ -7,13 +7,13 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"rollcall/actors/write"
 	"rollcall/directory"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/internal/parse"
+	"rollcall/messages"
 	"rollcall/presence"
 )
 
@@ -53,11 +53,11 @@ type workLocation struct {
 
 // resourceOf converts a snapshot to a presence resource with the id as the client wrote it. It hides nothing:
 // owner-only fields are already absent from a snapshot read by another user.
-func resourceOf(id string, s write.Snapshot) resource {
+func resourceOf(id string, s *write.Snapshot) resource {
 	r := resource{
 		ID: id, Availability: s.State.Availability.String(), Activity: s.State.Activity.OrPlain(s.State.Availability).String(),
 		OutOfOffice:  outOfOffice{present(s.State.OutOfOfficeMessage), s.State.OutOfOffice},
-		WorkLocation: locationOf(s.State),
+		WorkLocation: locationOf(&s.State),
 	}
 	if s.Version != 0 {
 		r.Sequence = present(s.Version.String())
@@ -68,7 +68,7 @@ func resourceOf(id string, s write.Snapshot) resource {
 			m.Expiry = momentOf(n.Expiry)
 		}
 		if n.Published != 0 {
-			m.Published = time.UnixMilli(n.Published).UTC().Format("2006-01-02T15:04:05.000Z")
+			m.Published = messages.TimeJSON(n.Published)
 		}
 		r.StatusMessage = m
 	}
@@ -77,9 +77,14 @@ func resourceOf(id string, s write.Snapshot) resource {
 
 // locationOf returns the work location of s. Its values are in lower camel case because Graph defines them as
 // enumerations, which clients match exactly. Availability and activity, in contrast, are plain strings in Graph.
-func locationOf(s presence.State) workLocation {
+func locationOf(s *presence.State) workLocation {
+	if s.Location == (presence.Location{}) && s.LocationSource == presence.SourceNone {
+		return noLocation
+	}
 	return workLocation{camel(s.Location.Type.String()), camel(s.LocationSource.String()), present(s.Location.PlaceID)}
 }
+
+var noLocation = workLocation{Type: "unspecified", Source: "none"}
 
 func camel(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 
@@ -88,7 +93,7 @@ func present(s string) *string {
 	if s == "" {
 		return nil
 	}
-	return &s
+	return new(s)
 }
 
 func (a *API) getPresence(c *call) (answer, error) {
@@ -120,7 +125,7 @@ func (a *API) getPresence(c *call) (answer, error) {
 	if names[u] != "" {
 		s = unknown
 	}
-	r := resourceOf(id, s)
+	r := resourceOf(id, &s)
 	r.Context = c.base + "/$metadata#users" + Key(id) + "/presence/$entity"
 	if strings.HasPrefix(c.name, "communications/") {
 		r.Context = c.base + "/$metadata#communications/presences/$entity"
@@ -167,7 +172,7 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	users, places, err := c.users(ids)
+	users, entries, err := c.users(ids)
 	if err != nil {
 		return answer{}, err
 	}
@@ -178,14 +183,25 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	if err != nil {
 		return answer{}, a.front.Actor(err)
 	}
-	names := front.UnknownNames(c, a.front.Actors, c.caller, ids, found...)
-	value := make([]any, len(ids))
-	for i, id := range ids {
-		s := unknown
-		if at := places[i]; at >= 0 && names[users[at]] == "" {
-			s = found[at]
+	var doubtful []string
+	for i, e := range entries {
+		if e.place < 0 || front.MayBeUnknown(ids[i], e.name, found[e.place].Version) {
+			doubtful = append(doubtful, ids[i])
 		}
-		value[i] = selected.of(resourceOf(id, s))
+	}
+	names := front.UnknownNames(c, a.front.Actors, c.caller, doubtful, found...)
+	resources, value := make([]resource, len(ids)), make([]any, len(ids))
+	for i, id := range ids {
+		s := &unknown
+		if at := entries[i].place; at >= 0 && names[users[at]] == "" {
+			s = &found[at]
+		}
+		resources[i] = resourceOf(id, s)
+		if selected == nil {
+			value[i] = &resources[i]
+		} else {
+			value[i] = selected.of(resources[i])
+		}
 	}
 	ans, err := c.list(kind, value)
 	return ans.withUnknown(slices.Sorted(maps.Values(names))), err
@@ -195,8 +211,14 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 // answer.
 const invalidIDSteps = directory.MaxSteps / (4 * front.MaxRead)
 
-// users parses ids, skipping duplicates and invalid ids. places has the index in users of each id, or -1.
-func (c *call) users(ids []string) (users []presence.UserID, places []int, err error) {
+// listEntry is one id in a request's list.
+type listEntry struct {
+	place int    // the index of its user, or -1 if it is invalid
+	name  string // the name or address in it, if it is one
+}
+
+// users parses ids, skipping duplicates and invalid ids. There is one entry for each id.
+func (c *call) users(ids []string) (users []presence.UserID, entries []listEntry, err error) {
 	if ids == nil {
 		return nil, nil, bad("ids", "a list of user ids is required")
 	}
@@ -206,9 +228,9 @@ func (c *call) users(ids []string) (users []presence.UserID, places []int, err e
 		return nil, nil, p
 	}
 	seen := make(map[string]int, len(ids))
-	users, places = make([]presence.UserID, 0, len(ids)), make([]int, len(ids))
+	users, entries = make([]presence.UserID, 0, len(ids)), make([]listEntry, len(ids))
 	for i, id := range ids {
-		u, err := c.user(id)
+		u, name, err := c.namedUser(id)
 		if err != nil && len(id) > presence.MaxSessionID {
 			return nil, nil, bad("ids", "entry %d is longer than %d bytes", i, presence.MaxSessionID)
 		}
@@ -222,7 +244,7 @@ func (c *call) users(ids []string) (users []presence.UserID, places []int, err e
 			at, users = len(users), append(users, u)
 			seen[u.MRI] = at
 		}
-		places[i] = at
+		entries[i] = listEntry{at, name}
 	}
-	return users, places, nil
+	return users, entries, nil
 }

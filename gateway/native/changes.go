@@ -19,6 +19,7 @@ import (
 	"rollcall/messages"
 	"rollcall/persistence/feed"
 	"rollcall/presence"
+	"rollcall/presence/shard"
 )
 
 const (
@@ -146,19 +147,19 @@ func (a *API) feedUsers(w http.ResponseWriter, r *http.Request, id *auth.Identit
 	if id.InAllTenants() {
 		return nil, messages.ErrBadRequest.With("a list of users needs their tenant in the header " + front.TenantHeader)
 	}
-	users, list, err := a.asked(w, r, id)
+	list, err := a.asked(w, r, id)
 	if err != nil {
 		return nil, err
 	}
-	names := front.UserNames(id, list)
-	wanted := make(map[presence.UserID]string, len(users))
-	for _, u := range users {
+	names := list.NamesByUser(id)
+	wanted := make(map[presence.UserID]string, len(list.Users))
+	for _, u := range list.Users {
 		if u.Tenant != id.Tenant {
 			return nil, messages.ErrForbidden.With(fmt.Sprintf("user %s belongs to another tenant and is not in this tenant's feed: watch the user instead", u))
 		}
 		wanted[u] = names[u]
 	}
-	if unknown := front.UnknownList(r.Context(), a.front.Actors, id, list...); len(unknown) > 0 {
+	if unknown := front.UnknownList(r.Context(), a.front.Actors, id, list.Texts...); len(unknown) > 0 {
 		w.Header().Set(front.UnknownUsersHeader, front.HeaderValue(unknown))
 	}
 	return wanted, nil
@@ -214,6 +215,10 @@ func (l *lines) follow(f *changefeed.Follow) {
 	}
 	if l.users != nil {
 		f.Beat -= changesQuiet // the heartbeat interval may start at a line that write has suppressed
+		f.Wanted = new(shard.Set)
+		for u := range l.users {
+			f.Wanted.Add(u.Shard())
+		}
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"rollcall/persistence/feed"
 	"rollcall/persistence/kv"
 	"rollcall/presence"
+	"rollcall/presence/shard"
 	"rollcall/test/nodetest/inprocess"
 	"rollcall/test/testkit"
 )
@@ -22,7 +23,7 @@ import (
 // heldFeed is a feed that delivers one change after let is signaled.
 type heldFeed struct{ let chan struct{} }
 
-func (f *heldFeed) Changes(presence.TenantID, feed.Token, int) ([]feed.Change, feed.Token, error) {
+func (f *heldFeed) ChangesOf(presence.TenantID, *shard.Set, feed.Token, int) ([]feed.Change, feed.Token, error) {
 	select {
 	case <-f.let:
 		f.let = nil

@@ -5,9 +5,11 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
+	"rollcall/internal/jsonout"
 	"rollcall/internal/parse"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -16,17 +18,16 @@ import (
 // servePresence returns the presence of the users listed in the query or, for lists too long for a URL, in the body of
 // a POST.
 func (a *API) servePresence(w http.ResponseWriter, r *http.Request) {
-	var answer struct {
-		Items    []readItem `json:"items"`
-		Warnings []string   `json:"warnings,omitempty"`
-	}
+	answer := jsonout.NewBuffer()
+	defer answer.Release()
 	var err error
-	answer.Items, err = a.read(w, r, &answer.Warnings)
+	answer.Bytes, err = a.read(answer.Bytes, w, r)
 	if err != nil {
 		front.WriteError(w, a.front.Actor(err))
 		return
 	}
-	front.WriteJSON(w, http.StatusOK, answer)
+	w.Header().Set("Content-Length", strconv.Itoa(len(answer.Bytes)))
+	front.WriteEncoded(w, http.StatusOK, answer.Bytes)
 }
 
 // readItem is a user's presence in the answer to a read.
@@ -40,18 +41,28 @@ type readItem struct {
 	TimeZone      string `json:"timeZone,omitempty"`
 }
 
-// read returns the items of the answer, and stores its warnings in *said.
-func (a *API) read(w http.ResponseWriter, r *http.Request, said *[]string) ([]readItem, error) {
+func (it *readItem) appendJSON(b []byte) []byte {
+	b = it.AppendMembers(append(b, '{'))
+	b = jsonout.Flag(b, `,"unknown":`, it.Unknown)
+	b = jsonout.Optional(b, `,"since":`, it.Since)
+	b = jsonout.Optional(b, `,"freeAt":`, it.FreeAt)
+	b = jsonout.Optional(b, `,"locationUntil":`, it.LocationUntil)
+	b = jsonout.Optional(b, `,"timeZone":`, it.TimeZone)
+	return append(b, '}')
+}
+
+// read appends the answer to b: its items, and its warnings if there are any.
+func (a *API) read(b []byte, w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	id, err := a.front.Authenticate(r)
 	if err != nil {
 		return nil, err
 	}
 	id = admitWall(id)
-	users, list, err := a.asked(w, r, id)
+	list, err := a.asked(w, r, id)
 	if err != nil {
 		return nil, err
 	}
-	if err := readable(id, users); err != nil {
+	if err := readable(id, list.Users); err != nil {
 		return nil, err
 	}
 	read := a.front.Actors.ReadMany
@@ -65,51 +76,63 @@ func (a *API) read(w http.ResponseWriter, r *http.Request, said *[]string) ([]re
 	}
 	ctx, cancel := requestContext(r)
 	defer cancel()
-	snapshots, err := front.ReadGranted(ctx, id, users, read)
+	snapshots, err := front.ReadGranted(ctx, id, list.Users, read)
 	if err != nil {
 		return nil, err
 	}
-	names, unknown := front.UserNames(id, list), front.UnknownNames(ctx, a.front.Actors, id, list, snapshots...)
-	*said = front.Ambiguous(id.Tenant, slices.Sorted(maps.Values(unknown))...)
-	items := make([]readItem, len(snapshots))
-	for i, s := range snapshots {
-		if id.IsWall() {
-			s = snapshotOnWall(&s)
+	var doubtful []string
+	for i, text := range list.Texts {
+		if front.MayBeUnknown(text, list.Names[i], snapshots[i].Version) {
+			doubtful = append(doubtful, text)
 		}
-		items[i] = readItem{
+	}
+	names, unknown := list.NamesByUser(id), front.UnknownNames(ctx, a.front.Actors, id, doubtful, snapshots...)
+	b = append(b, `{"items":[`...)
+	for i := range snapshots {
+		s := &snapshots[i]
+		if id.IsWall() {
+			*s = snapshotOnWall(s)
+		}
+		item := readItem{
 			ItemJSON: messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State), Unknown: unknown[s.User] != "",
 			Since: messages.TimeJSON(s.Since), FreeAt: messages.TimeJSON(s.FreeAt), LocationUntil: messages.TimeJSON(s.LocationUntil),
 			TimeZone: s.TimeZone,
 		}
-		items[i].UserName = names[s.User]
-		if names[s.User] != "" { // the list may have several addresses of one user
-			_, written, _ := id.ParseUser(list[i])
-			items[i].UserName = cmp.Or(written, names[s.User])
+		if name := names[s.User]; name != "" { // the list may have several addresses of one user
+			item.UserName = cmp.Or(list.Names[i], name)
 		}
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = item.appendJSON(b)
 	}
-	return items, nil
+	b = append(b, ']')
+	if warnings := front.Ambiguous(id.Tenant, slices.Sorted(maps.Values(unknown))...); len(warnings) > 0 {
+		b = append(b, `,"warnings":`...)
+		b = append(b, plain(warnings)...)
+	}
+	return append(b, '}'), nil
 }
 
-// asked returns the users that a request lists in its query or POST body, both as ids and as the client wrote them.
-func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) ([]presence.UserID, []string, error) {
+// asked returns the users that a request lists in its query or POST body.
+func (a *API) asked(w http.ResponseWriter, r *http.Request, id *auth.Identity) (front.UserList, error) {
 	names, how := r.URL.Query()["user"], "with the parameter user, as ?user=alice&user=bob"
 	if r.Method == http.MethodPost {
 		var body struct {
 			Users []string `json:"users"`
 		}
 		if err := front.DecodeJSON(w, r, &body); err != nil {
-			return nil, nil, err
+			return front.UserList{}, err
 		}
 		names, how = body.Users, `in the body, as {"users":["alice"]}`
 	}
 	if len(names) == 0 {
-		return nil, nil, messages.ErrBadRequest.With("name at least one user " + how)
+		return front.UserList{}, messages.ErrBadRequest.With("name at least one user " + how)
 	}
 	if names = parse.List(names...); len(names) == 0 {
-		return nil, nil, messages.ErrBadID.With("every entry of the list is empty: name at least one user")
+		return front.UserList{}, messages.ErrBadID.With("every entry of the list is empty: name at least one user")
 	}
-	users, err := a.front.Targets(id, names, front.MaxRead, front.ErrTooManyIDs)
-	return users, names, err
+	return a.front.TargetList(id, names, front.MaxRead, front.ErrTooManyIDs)
 }
 
 // readable checks that the token may read the users' presence. Reading anyone but the caller needs a wider scope.

@@ -64,8 +64,12 @@ func Application(text string, home presence.TenantID) (id string, tenant presenc
 // ExactGUID parses a GUID in the canonical form that issuers use. It refuses the looser forms that presence.ParseTenant
 // accepts from people.
 func ExactGUID(s string) (presence.TenantID, bool) {
+	// Every other form that ParseTenant accepts has another length, or no hyphen here.
+	if len(s) != 36 || s[8] != '-' {
+		return presence.TenantID{}, false
+	}
 	id, err := presence.ParseTenant(s)
-	return id, err == nil && strings.EqualFold(id.String(), s)
+	return id, err == nil
 }
 
 // ClaimedGUID returns the GUID in a user claim, or false if the value must be treated as a name. names reports whether

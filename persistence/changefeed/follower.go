@@ -281,6 +281,9 @@ func (w *follower) send(c *cursor, until uint64, look time.Duration) {
 	if w.f.Tenant == allTenants { // a request for all tenants names none
 		m.Tenant = nil
 	}
+	if w.f.Wanted != nil {
+		m.Wanted = w.f.Wanted.Bytes()
+	}
 	w.n.peers.Node.AskNode(topology.IDOf(c.node), m, look+answerTimeout, func(page any, err error) {
 		w.answers <- logAnswer{c, page, err}
 	})
@@ -337,7 +340,7 @@ func (w *follower) take(a *logAnswer) error {
 	if before == nil {
 		return nil
 	}
-	return w.deliver(before, at, part.Changes)
+	return w.deliver(before, at, part.Changes, part.Next)
 }
 
 // meet merges another cursor of the same log into c, once c has reached that cursor's position until.
@@ -374,8 +377,9 @@ func (w *follower) snapshot() *logs {
 }
 
 // deliver passes a page's changes to Follow.Each. A change's Position is the earlier snapshot, before, with cursor
-// number at moved up to that change. The last change gets the follower's current position.
-func (w *follower) deliver(before *logs, at int, items []feed.FeedItem) error {
+// number at moved up to that change. The last change gets the follower's current position, unless the page may omit
+// later ones.
+func (w *follower) deliver(before *logs, at int, items []feed.FeedItem, next uint64) error {
 	if len(before.parts) > maxLogs {
 		return errUnreachable // too many logs for a position, while one member replaces another
 	}
@@ -384,7 +388,9 @@ func (w *follower) deliver(before *logs, at int, items []feed.FeedItem) error {
 		e := &items[i]
 		changes[i] = Change{User: e.User, State: e.State, Version: e.Version, Position: Position{many: before, part: at, at: e.Position}, at: e.At}
 	}
-	changes[len(changes)-1].Position = Position{many: w.snapshot(), part: -1}
+	if last := len(items) - 1; w.f.Wanted == nil || items[last].Position == next {
+		changes[last].Position = Position{many: w.snapshot(), part: -1}
+	}
 	changes, err := w.screen.pass(changes)
 	if len(changes) == 0 {
 		return err

@@ -20,6 +20,8 @@ type screen struct {
 	past   Past
 	now    func() time.Time
 	latest latestVersions
+	// sparse is true if the pages omit changes. A position must not move past those, since it may serve for other users.
+	sparse bool
 	// beganAt is when a follower began at FromStart, until it has caught up. Otherwise it is zero.
 	beganAt time.Time
 }
@@ -45,7 +47,7 @@ func (s *screen) pass(page []Change) ([]Change, error) {
 		}
 	}
 	kept = s.latest.filter(kept)
-	if len(kept) > 0 {
+	if len(kept) > 0 && !s.sparse {
 		// A follower that resumes here must not meet the rest of the page again.
 		kept[len(kept)-1].Position = end
 	}

@@ -137,9 +137,16 @@ func parseQuery(m *messages.FeedRead) (q feed.FeedQuery, err error) {
 		return q, messages.ErrBadRequest
 	}
 	copy(q.Tenant[:], m.Tenant)
+	if len(m.Wanted) > 0 {
+		wanted, err := shard.ParseSet(m.Wanted)
+		if err != nil {
+			return q, messages.ErrBadRequest
+		}
+		q.Wanted = &wanted
+	}
 	return feed.FeedQuery{
 		Tenant: q.Tenant, From: feed.FeedFrom(m.From), At: m.At, Until: m.Until,
-		Shards: set, Limit: int(min(m.Limit, pageSize)), Bytes: pageBytes,
+		Shards: set, Wanted: q.Wanted, Limit: int(min(m.Limit, pageSize)), Bytes: pageBytes,
 	}, nil
 }
 

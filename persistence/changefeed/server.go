@@ -19,11 +19,12 @@ import (
 	"rollcall/persistence"
 	"rollcall/persistence/feed"
 	"rollcall/presence"
+	"rollcall/presence/shard"
 )
 
 // Log is this node's log of visible changes. *persistence.Store implements it.
 type Log interface {
-	Changes(t presence.TenantID, after feed.Token, limit int) ([]feed.Change, feed.Token, error)
+	ChangesOf(t presence.TenantID, wanted *shard.Set, after feed.Token, limit int) ([]feed.Change, feed.Token, error)
 	FeedWait(ctx context.Context, t presence.TenantID, after feed.Token) error
 	FeedEnd(t presence.TenantID) feed.Token
 	FeedStart(t presence.TenantID) feed.Token
@@ -88,6 +89,10 @@ type Follow struct {
 	Beat   time.Duration // if Live is set, Each is called with nil at this interval while there is no change
 	Each   func([]Change) error
 
+	// Wanted, if set, has the shards of the users whom the follower needs. Each then gets few changes of other shards: they
+	// show how far the feed has got, and whether it is still within the tenant's history.
+	Wanted *shard.Set
+
 	// CaughtUp, if set, is called with the current position whenever the follower has read all changes. That is before
 	// each call of Each with nil, and, unless Live is set, before Follow returns.
 	CaughtUp func(Position)
@@ -111,7 +116,7 @@ func (n *Server) Follow(ctx context.Context, f Follow) error {
 		return messages.ErrOverloaded.With("the tenant has too many concurrent followers")
 	}
 	defer n.leave(f.Tenant)
-	screen := &screen{past: n.past, now: n.now}
+	screen := &screen{past: n.past, now: n.now, sparse: f.Wanted != nil}
 	if f.After.ends == feed.FeedOldest {
 		screen.beganAt = n.now()
 	}
@@ -142,7 +147,7 @@ func (n *Server) followLocal(ctx context.Context, f *Follow, screen *screen) err
 		f.After = Position{one: n.log.FeedStart(f.Tenant)}
 	}
 	for n.complete() {
-		page, next, err := n.log.Changes(f.Tenant, f.After.one, pageSize)
+		page, next, err := n.log.ChangesOf(f.Tenant, f.Wanted, f.After.one, pageSize)
 		if err != nil {
 			return persistence.ClientError(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"rollcall/persistence/feed"
 	"rollcall/persistence/kv"
 	"rollcall/presence"
+	"rollcall/presence/shard"
 )
 
 // scriptedFeed returns its pages, then waits for a signal that there are more.
@@ -22,7 +23,7 @@ type scriptedFeed struct {
 	more  chan struct{}
 }
 
-func (f *scriptedFeed) Changes(presence.TenantID, feed.Token, int) ([]feed.Change, feed.Token, error) {
+func (f *scriptedFeed) ChangesOf(presence.TenantID, *shard.Set, feed.Token, int) ([]feed.Change, feed.Token, error) {
 	if len(f.pages) == 0 {
 		return nil, feed.Token{}, f.ends
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"rollcall/internal/limit"
 	"rollcall/messages"
@@ -25,8 +26,8 @@ type Change struct {
 	Token   Token     // the position just after this change
 }
 
-// Changes returns up to limit changes after a token, and the token for the next call. See persistence.Store.Changes.
-func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, Token, error) {
+// Changes returns up to limit changes after a token, and the token for the next call. See persistence.Store.ChangesOf.
+func (f *Log) Changes(t presence.TenantID, wanted *shard.Set, after Token, limit int) ([]Change, Token, error) {
 	p, err := f.place(t, after)
 	if err != nil || limit <= 0 {
 		return nil, after, err
@@ -39,9 +40,26 @@ func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, To
 	token := Token{tenant: t, node: f.node, marks: f.marks(after, p.at)}
 	var changes []Change
 	w := walk{cursor: p, tenant: t, node: f.node, until: p.last}
+	var omitted uint64 // the position of the last omitted entry
+	omissions, marked := 0, 0
+	if wanted != nil {
+		w.omit = func(at uint64, number uint16) bool {
+			if len(changes) == 0 || omissions == maxSteps || wanted.Has(number) {
+				return false
+			}
+			omissions++
+			omitted = at
+			return true
+		}
+	}
 	w.each = func(at uint64, e FeedEntry, _ int) bool {
-		if len(changes) == limit {
+		if len(changes) == limit || omissions == maxSteps {
 			return false
+		}
+		if omissions-marked >= limit {
+			// Older marks would repeat more than a page to a reader that moves to another node.
+			token.marks = f.marks(after, omitted)
+			marked = omissions
 		}
 		token.seq = at
 		changes = append(changes, Change{User: e.User, State: e.State, Version: e.Version, At: e.At, Token: token})
@@ -59,9 +77,17 @@ func (f *Log) Changes(t presence.TenantID, after Token, limit int) ([]Change, To
 		return nil, after, ErrResync // the entries were trimmed after the extent was read
 	}
 	if w.at == p.last {
-		changes[n-1].Token.marks = f.marks(after, p.mark)
+		token.marks = f.marks(after, p.mark)
+	} else if omitted > token.seq {
+		token.marks = f.marks(after, omitted)
 	}
-	return changes, changes[n-1].Token, nil
+	if omitted > token.seq {
+		// The last change keeps a token from which a reader of other users misses nothing.
+		token.seq = omitted
+	} else {
+		changes[n-1].Token = token
+	}
+	return changes, token, nil
 }
 
 // cursor is the position in this node's log after which a read starts.
@@ -124,8 +150,9 @@ type FeedQuery struct {
 	At     uint64
 	Until  uint64 // last position to read; 0 means the end of the log
 	Shards shard.Set
-	Limit  int // most changes to return
-	Bytes  int // limit of the changes' stored size; a single larger change is returned alone
+	Wanted *shard.Set // if not nil, changes of other shards than these are omitted, except for a page's first
+	Limit  int        // most changes to return
+	Bytes  int        // limit of the changes' stored size; a single larger change is returned alone
 }
 
 // FeedPart is one page of a tenant's changes.
@@ -143,7 +170,7 @@ type FeedItem struct {
 	Position uint64
 }
 
-// maxSteps limits the entries that one Read examines, including those of other shards.
+// maxSteps limits the entries that one Read examines, including those of other shards, and those that Changes omits.
 const maxSteps = 8192
 
 // Read returns a tenant's changes in the given shards, in the order in which this node stored them.
@@ -155,11 +182,14 @@ func (f *Log) Read(q FeedQuery) (FeedPart, error) {
 	if q.From == FeedNewest || p.last <= p.at {
 		return FeedPart{Next: p.end(), Marks: f.known(p.mark, &q.Shards)}, nil
 	}
-	w := walk{cursor: p, tenant: q.Tenant, node: f.node, until: p.last, steps: maxSteps, shards: &q.Shards}
+	w := walk{cursor: p, tenant: q.Tenant, node: f.node, until: p.last, steps: maxSteps}
 	if q.Until != 0 {
 		w.until = min(q.Until, p.last)
 	}
 	part, room := FeedPart{}, limit.Page{Room: q.Bytes}
+	w.omit = func(_ uint64, number uint16) bool {
+		return !q.Shards.Has(number) || q.Wanted != nil && len(part.Changes) > 0 && !q.Wanted.Has(number)
+	}
 	w.each = func(at uint64, e FeedEntry, size int) bool {
 		if len(part.Changes) == q.Limit || !room.Take(size) {
 			return false
@@ -263,7 +293,7 @@ type walk struct {
 	until    uint64                                              // last position to read
 	steps    int                                                 // entries left to examine; 0 at the start means no limit
 	each     func(at uint64, e FeedEntry, size int) (taken bool) // returns false to stop before e
-	shards   *shard.Set                                          // the shards that follow reads; nil means all
+	omit     func(at uint64, shard uint16) bool                  // if not nil, reports whether to pass over an entry without decoding it
 	skip     func(FeedEntry) (bool, error)                       // if not nil, reports whether to pass over an entry without calling each
 	begun    bool
 	complete bool // all entries up to until were read
@@ -281,12 +311,7 @@ func (f *Log) follow(w *walk) error {
 		defer end()
 	}
 	err := f.reader.View(func(txn *badger.Txn) error {
-		w.skip = func(e FeedEntry) (bool, error) {
-			if w.shards != nil && !w.shards.Has(e.User.Shard()) {
-				return true, nil
-			}
-			return erased(txn, &e)
-		}
+		w.skip = func(e FeedEntry) (bool, error) { return erased(txn, &e) }
 		return run(txn)
 	})
 	if kv.AsUnreadable(err) != nil {
@@ -332,28 +357,38 @@ func (w *walk) see(seq uint64, entry []byte) (more bool, err error) {
 }
 
 func (w *walk) take(seq uint64, payload []byte) (more bool, err error) {
-	e, prev, err := decodeEntry(payload)
+	number, err := shardOf(payload)
 	if err != nil {
 		return false, err
 	}
-	if prev != w.at && (w.begun || !w.approximate || prev > w.at) {
+	if prev := previousOf(payload); prev != w.at && (w.begun || !w.approximate || prev > w.at) {
 		if !w.begun {
 			return false, ErrResync
 		}
 		why := fmt.Errorf("%w: feed entry %d follows %d but names %d", kv.ErrCorrupt, seq, w.at, prev)
 		return false, &kv.Unreadable{Key: kv.FeedKey(w.tenant, w.node, seq), Err: why, Gap: prev}
 	}
-	skipped := false
-	if w.skip != nil {
-		if skipped, err = w.skip(e); err != nil {
+	if w.omit == nil || !w.omit(seq, number) {
+		if taken, err := w.offer(seq, payload); !taken {
 			return false, err
 		}
 	}
-	if !skipped && !w.each(seq, e, len(payload)) {
-		return false, nil
-	}
 	w.at, w.begun = seq, true
 	return true, nil
+}
+
+// offer decodes an entry and passes it to each, unless it is to be skipped. It reports whether the walk may go past it.
+func (w *walk) offer(seq uint64, payload []byte) (taken bool, err error) {
+	e, _, err := decodeEntry(payload)
+	if err != nil {
+		return false, err
+	}
+	if w.skip != nil {
+		if skipped, err := w.skip(e); skipped || err != nil {
+			return err == nil, err
+		}
+	}
+	return w.each(seq, e, len(payload)), nil
 }
 
 // eachInPage passes a page's entries to the callback in order, until that returns false. It must not retain them.
@@ -382,6 +417,37 @@ func previousOf(entry []byte) uint64 {
 		return 0
 	}
 	return binary.BigEndian.Uint64(entry[8:])
+}
+
+// shardOf returns the shard of an entry's user, in a fraction of the time that decodeEntry takes.
+func shardOf(entry []byte) (uint16, error) {
+	const changeUser, userTenant, userMRI = 1, 1, 2 // the fields' numbers in messages.Change and messages.User
+	user := bytesField(entry[min(len(entry), entryHeader-kv.SumSize):], changeUser)
+	tenant, mri := bytesField(user, userTenant), bytesField(user, userMRI)
+	if len(tenant) != kv.TenantSize || len(mri) == 0 {
+		return 0, fmt.Errorf("%w: feed entry without a user", kv.ErrCorrupt)
+	}
+	return uint16(presence.HashUser(tenant, mri) % shard.Count), nil
+}
+
+// bytesField returns the content of a field of an encoded message, or nil if that lacks it or is malformed.
+func bytesField(message []byte, field protowire.Number) []byte {
+	for len(message) > 0 {
+		number, kind, tag := protowire.ConsumeTag(message)
+		if tag < 0 {
+			return nil
+		}
+		if number == field && kind == protowire.BytesType {
+			content, _ := protowire.ConsumeBytes(message[tag:]) // nil if it is malformed
+			return content
+		}
+		size := protowire.ConsumeFieldValue(number, kind, message[tag:])
+		if size < 0 {
+			return nil
+		}
+		message = message[tag+size:]
+	}
+	return nil
 }
 
 // decodeEntry decodes an entry. before is the position of the previous entry in the log.
