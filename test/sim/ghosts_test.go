@@ -30,8 +30,11 @@ func (j *judgement) departure(h *history, d *departure) {
 		for v, seen := range views {
 			it, lateness, last := item{view(v), d.person}, time.Duration(0), d.at
 			for t := d.at; t < min(d.until, h.end()); t += tick {
-				if t > due(t) && online(seen.at(t)) && h.mustShow(watcher, it.view, due(t), t) {
-					lateness, last = lateness+tick, t
+				if t <= due(t) || !online(seen.at(t)) {
+					continue
+				}
+				if more := h.lateBy(watcher, it.view, due(t), t); more > 0 {
+					lateness, last = lateness+more, t
 				}
 			}
 			worst = max(worst, lateness)
@@ -59,11 +62,15 @@ func (j *judgement) departure(h *history, d *departure) {
 	}
 }
 
-// mustShow reports whether a view has to show at t what was due: its watcher could be told, for as long as the change may
-// have been held.
-func (h *history) mustShow(watcher int, v view, due, t time.Duration) bool {
-	from := t - h.held(watcher, v, t)
-	return from > due && !h.ever(from, t, func(m *moment) bool { return !m.canTell(watcher) })
+// lateBy returns how much later a view has become in the tick up to t, if it still lacks what was due. A quiet view has to be
+// true only as of an earlier time, so it gets later as that time moves on, and only if its watcher could be told since.
+func (h *history) lateBy(watcher int, v view, due, t time.Duration) time.Duration {
+	from := max(t-tick-h.held(watcher, v, t-tick), due)
+	to := t - h.held(watcher, v, t)
+	if to <= due || h.ever(min(from+tick, t), t, func(m *moment) bool { return !m.canTell(watcher) }) {
+		return 0
+	}
+	return to - from
 }
 
 // mayBeLate returns for how long a watcher may show a departed device after it was due. Each case quotes the guarantees.

@@ -217,6 +217,7 @@ func TestJudgesOfQuietClients(t *testing.T) {
 		"a gateway that is lost in the silence":     {wasQuiet().leaves(10, fallsSilent).during(25, 100, cutOff(0)).offline(69), none},
 		"one that is lost after it has noticed":     {wasQuiet().leaves(10, fallsSilent).during(35, 100, cutOff(0)).offline(69), ghost},
 		"a loss of the connection while it is held": {held().leaves(10, closes).during(40, 50, watcherAway).offline(85), none},
+		"one that is a little late, and then held":  {newStory().during(27, 100, quietWatcher).leaves(10, closes).offline(52), none},
 		"a held Offline":                            {held().leaves(10, closes).offline(50), none},
 		"one that is held too long":                 {held().leaves(10, closes).offline(54), ghost},
 		"one that is held from a watcher who looks": {newStory().during(0, 30, quietWatcher).leaves(10, closes).offline(34), ghost},
