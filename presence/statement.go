@@ -21,6 +21,6 @@ func (s Statement) Here() bool { return s.Gateway != "" && s.Until == 0 }
 func (s Statement) Compare(o Statement) int {
 	return cmp.Or(
 		cmp.Compare(s.Opened, o.Opened), cmp.Compare(s.At, o.At), cmp.Compare(s.Gateway, o.Gateway),
-		cmp.Compare(s.Until, o.Until), cmp.Compare(s.Heard, o.Heard), cmp.Compare(s.Cause, o.Cause),
+		cmp.Compare(s.Until, o.Until), cmp.Compare(s.Heard, o.Heard), cmp.Compare(s.Cause, o.Cause), compareBool(s.Quiet, o.Quiet),
 	)
 }
