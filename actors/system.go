@@ -296,6 +296,9 @@ func (s *System) Hosts(u presence.UserID) bool { return s.node.Towards(u.Shard()
 // receiver should then call Wake for each stored user whose presence may be due to change.
 func (s *System) Gained() <-chan struct{} { return s.gained }
 
+// Beat returns the width of the grid on which work for clients is done if it can wait.
+func (s *System) Beat() time.Duration { return s.gateway.Beat() }
+
 // PausedWithin reports whether this process was stopped, or starved of CPU, within the last d.
 func (s *System) PausedWithin(d time.Duration) bool {
 	return s.env.Stalls.EndedAfter(time.Now().Add(-d))

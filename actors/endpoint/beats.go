@@ -14,13 +14,16 @@ import (
 // gateway is hardly ever asleep, so it takes the wheel's ticks for its beats.
 const crowdedGateway = 20_000
 
-// onBeat returns the first beat that is not before t.
-func (g *Gateway) onBeat(t time.Time) time.Time {
+// Beat returns the time between the gateway's beats.
+func (g *Gateway) Beat() time.Duration {
 	if g.endpoints.count() >= crowdedGateway {
-		return wheel.RoundUp(t, wheel.DefaultTick)
+		return wheel.DefaultTick
 	}
-	return wheel.RoundUp(t, wheel.Beat)
+	return wheel.Beat
 }
+
+// onBeat returns the first beat that is not before t.
+func (g *Gateway) onBeat(t time.Time) time.Time { return wheel.RoundUp(t, g.Beat()) }
 
 // mutedConns holds the connections whose answers wait for the next beat. Each is in it at most once for each heartbeat.
 type mutedConns struct {

@@ -51,7 +51,7 @@ func (s *stream) queue(build func(b []byte) []byte) {
 
 func (s *stream) send(build func(b []byte) []byte) {
 	s.queue(build)
-	s.ws.Flush()
+	s.Flush()
 }
 
 // Welcome implements endpoint.Conn.
@@ -61,6 +61,7 @@ func (s *stream) Welcome(a endpoint.Attached) {
 		w.WatchRate, w.MaxRooms, w.Unstored = watchRate.Count, room.MaxRooms, a.UnstoredList
 		active, idle := clientrules.PingIntervals(s.api.front.PingAfter, s.api.front.Actors.Policy(s.key.User.Tenant).Grace)
 		w.PingAfterMS, w.IdlePingAfterMS = active.Milliseconds(), idle.Milliseconds()
+		s.pings.announce(active)
 		b = s.codec.welcome(b, w)
 		return s.remarks.take(welcomeID).appendTo(b, s.codec.op())
 	})
@@ -96,7 +97,10 @@ func (s *stream) Answer(id uint64, a endpoint.Answer) {
 }
 
 // Flush implements endpoint.Conn.
-func (s *stream) Flush() { s.ws.Flush() }
+func (s *stream) Flush() {
+	s.pings.noteWrite(s.api.front.Now())
+	s.ws.Flush()
+}
 
 // Ping implements endpoint.Conn.
 func (s *stream) Ping() { s.ws.QueuePing() }

@@ -172,6 +172,7 @@ func goingAway(h endpoint.Hint) notice {
 // cluster's time in Unix microseconds, and is omitted from the frame if it is 0.
 type codec interface {
 	op() wsconn.Op
+	pingSize() int // of a ping or an acknowledgement with the sequence numbers of a day
 	decode(payload []byte, into *frame) error
 	welcome(b []byte, w *welcome) []byte
 	batch(b []byte, seq uint64, viewer presence.TenantID, updates []*endpoint.Update) []byte

@@ -19,6 +19,8 @@ type jsonCodec struct{ names *userNames }
 
 func (jsonCodec) op() wsconn.Op { return wsconn.Text }
 
+func (jsonCodec) pingSize() int { return len(`{"type":"ping","seq":123456}`) }
+
 func (jsonCodec) decode(payload []byte, into *frame) error {
 	if kind, seq := upkeep(payload); kind != "" {
 		into.Type, into.Seq = kind, seq

@@ -18,6 +18,9 @@ type protoCodec struct{ names *userNames }
 
 func (protoCodec) op() wsconn.Op { return wsconn.Binary }
 
+// pingSize counts the tags of the ping and of its number, the ping's length, and two bytes of the number.
+func (protoCodec) pingSize() int { return 5 }
+
 // errBadFrame is returned for a binary frame that is not a valid ClientFrame.
 var errBadFrame = lenientjson.ErrBadJSON.With("the frame is not a ClientFrame")
 

@@ -36,6 +36,7 @@ func (s *stream) ping(f *frame) error {
 		return nil
 	}
 	s.send(s.plainPong)
+	s.pings.notePing(s.api.front.Now())
 	if f.Seq == 0 {
 		return nil
 	}
@@ -64,8 +65,16 @@ func (s *stream) Pong(pingAfter time.Duration) {
 	}
 }
 
-// Mute implements endpoint.QuietConn.
-func (s *stream) Mute() { s.ws.Mute() }
+// Mute implements endpoint.QuietConn. The answers to a heartbeat are a WebSocket pong and an acknowledgement.
+func (s *stream) Mute() { s.ws.Mute(0, s.codec.pingSize()) }
+
+func (s *stream) mutePings() {
+	if !s.quiet.Load() {
+		s.ws.Mute(s.codec.pingSize())
+	}
+}
+
+func (s *stream) beat() time.Duration { return s.api.front.Actors.Beat() }
 
 // Unmute implements endpoint.QuietConn.
 func (s *stream) Unmute() { s.ws.Unmute() }

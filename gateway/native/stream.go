@@ -58,6 +58,7 @@ type stream struct {
 	wall     *wallUpdates // nil unless the hello had the key of a wall display
 	names    userNames
 	lease    lease
+	pings    pingWait
 	signsMu  sync.Mutex
 	signs    online.Signs // since API.began; guarded by signsMu
 	welcomed atomic.Bool
@@ -90,6 +91,7 @@ func (a *API) serveStream(w http.ResponseWriter, r *http.Request) {
 	a.front.InitMeter(&s.meter, r)
 	s.codec = codecOf(ws.Subprotocol(), &s.names)
 	s.lease.begin(s, a.front.Wheel, a.front.Now().Add(helloWithin))
+	s.pings.begin(s, a.front.Wheel, a.front.Now())
 	a.register(s, r)
 	s.meter.Open()
 	ws.OnControl(s.onControl)
@@ -111,6 +113,7 @@ func (s *stream) onEnd(why error) {
 	defer func() {
 		s.endLogin()
 		s.lease.end()
+		s.pings.end()
 		if s.groups != nil {
 			s.groups.Close()
 		}

@@ -6,36 +6,35 @@ import (
 	"rollcall/internal/system"
 )
 
-// muting is the state of a socket's low-water mark.
-type muting uint8
-
 const (
-	unmuted  muting = iota
-	muted           // the kernel reports no input below wakingBytes
-	unmuting        // the next turn reads what has waited, and lowers the mark
+	smallFrameHeader = 6  // of a peer's frame with a payload of up to 125 bytes
+	recordOverhead   = 22 // what TLS 1.3 adds to a write
 )
 
-// wakingBytes is more than a pong and an acknowledgement in JSON take, each in a TLS record of its own.
-const wakingBytes = 96
-
-// Mute makes small amounts of input wait in the socket without waking the process, until Unmute is called. More input, or the
-// end of the connection, is read at once.
-func (c *Conn) Mute() {
+// Mute makes input wait in the socket without waking the process, until Unmute is called. As much input waits as frames with
+// payloads of the given sizes take. More input, or the end of the connection, is read at once and ends the mute.
+func (c *Conn) Mute(payloads ...int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.poller == nil || c.ended || c.sealed.Load() {
 		return
 	}
-	c.muting = muted
-	c.setLowWater(wakingBytes)
+	waiting := 0
+	for _, size := range payloads {
+		waiting += smallFrameHeader + size
+		if c.cipher != nil {
+			waiting += recordOverhead
+		}
+	}
+	c.muted = true
+	c.setLowWater(waiting + 1)
 }
 
-// Unmute has the input read that Mute has held back.
+// Unmute has the input read that Mute has held back. The turn that reads it lowers the mark, so the kernel need not report it.
 func (c *Conn) Unmute() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.muting == muted {
-		c.muting = unmuting
+	if c.muted {
 		c.wake()
 	}
 }
@@ -44,15 +43,15 @@ func (c *Conn) Unmute() {
 func (c *Conn) endMute() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.muting != unmuted {
-		c.lowerMark()
-	}
+	c.lowerMark()
 }
 
 // lowerMark makes the kernel report any input, also that which is waiting. The caller holds mu.
 func (c *Conn) lowerMark() {
-	c.muting = unmuted
-	c.setLowWater(1)
+	if c.muted {
+		c.muted = false
+		c.setLowWater(1)
+	}
 }
 
 func (c *Conn) setLowWater(bytes int) {

@@ -28,7 +28,7 @@ func (s *socket) readSocket(on func(chunk []byte) bool) error { return s.readBlo
 func sinceAck(net.Conn) time.Duration { return 0 }
 
 // Mute does nothing on this platform.
-func (*Conn) Mute() {}
+func (*Conn) Mute(...int) {}
 
 // Unmute does nothing on this platform.
 func (*Conn) Unmute() {}

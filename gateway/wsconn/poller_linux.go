@@ -36,7 +36,7 @@ type polled struct {
 	busy   bool // the connection is queued, is being read by a worker, or has left the poller
 	again  bool // another event arrived while it was busy
 	hungUp bool
-	muting muting
+	muted  bool // the kernel does not report small input
 }
 
 // add registers c with the poller. If it returns false, c needs its own reading goroutine.
@@ -148,9 +148,7 @@ func (c *Conn) turn() {
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.muting == unmuting {
-			c.lowerMark()
-		}
+		c.lowerMark()
 		if c.hungUp || c.readErr != nil || c.stopped || c.endBy.Load() != 0 {
 			go c.run()
 		} else if c.busy = false; rest || c.again {

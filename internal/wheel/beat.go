@@ -19,6 +19,11 @@ func RoundUp(t time.Time, width time.Duration) time.Time {
 	return t.Add((width - t.Sub(origin)%width) % width)
 }
 
+// RoundDown returns the last time up to t that lies on such a grid.
+func RoundDown(t time.Time, width time.Duration) time.Time {
+	return RoundUp(t.Add(time.Nanosecond-width), width)
+}
+
 // Next returns when periodic work that has just been done is due again. A period of a Beat or more ends on a beat, and so may
 // be shorter by less than a Beat. A shorter period has a grid of its own.
 func Next(now time.Time, period time.Duration) time.Time {

@@ -34,6 +34,10 @@ var shifts = []shift{
 	{name: "defaults", mostQuiet: true, ownPings: true},
 }
 
+// cleanUpTime is the time in which a server has returned the memory that the burst of logins and publishes took. A day has no
+// such burst.
+const cleanUpTime = 10 * time.Second
+
 // quietFrom is the time in which a node has stored that its clients are quiet.
 const quietFrom = 2 * time.Second
 
@@ -57,6 +61,9 @@ func playDay(ctx context.Context, r *run) error {
 			return err
 		}
 		if err := r.useStore(ctx); err != nil {
+			return err
+		}
+		if err := r.during(ctx, cleanUpTime, func() {}); err != nil {
 			return err
 		}
 		for _, s := range shifts {
