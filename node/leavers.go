@@ -98,7 +98,7 @@ func (n *Node) followLeavers(ctx context.Context) {
 		default:
 			select {
 			case <-l.changed:
-			case <-time.After(recheckEvery): // shards may have moved
+			case <-wheel.Tick(recheckEvery): // shards may have moved
 			case <-ctx.Done():
 			}
 		}

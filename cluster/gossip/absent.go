@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"rollcall/internal/wheel"
 )
 
 const (
@@ -21,7 +23,7 @@ func (g *Gossip) pingAbsent() {
 	defer g.panics.All("the search for members")
 	dice := rand.New(rand.NewPCG(rand.Uint64(), 0))
 	var answers map[netip.AddrPort]int // how many pings in a row each address has answered
-	for g.pause(pingEvery) && !g.leaving.Load() {
+	for wheel.Await(g.ctx, pingEvery) && !g.leaving.Load() {
 		before := answers
 		answers = map[netip.AddrPort]int{}
 		var back []netip.AddrPort

@@ -124,6 +124,7 @@ func (d delegate) NotifyJoin(n *memberlist.Node) { d.NotifyUpdate(n) }
 
 func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	defer d.g.panics.All("the list of members")
+	d.g.hurry()
 	if n.Name == d.g.name {
 		return
 	}
@@ -138,6 +139,7 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) {
 
 func (d delegate) NotifyLeave(n *memberlist.Node) {
 	defer d.g.panics.All("the list of members")
+	d.g.hurry()
 	if was, ok := d.g.roster.lost(n.Name); ok {
 		d.g.metrics.gone.WithLabelValues(string(was.State)).Inc()
 		d.g.config.Log.Info("a member is gone", "member", was.ID, "state", was.State, "addr", was.Addr)

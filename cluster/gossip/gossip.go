@@ -19,6 +19,7 @@ import (
 	"rollcall/cluster/topology"
 	"rollcall/internal/logging"
 	"rollcall/internal/pause"
+	"rollcall/internal/wheel"
 )
 
 // Config configures Start. Self, Cluster, Bind, Log, Registerer, Now and Changed are required.
@@ -82,6 +83,7 @@ type Gossip struct {
 	resolved    atomic.Pointer[seedList]         // the seeds of the last search; nil before the first has ended
 	searched    atomic.Pointer[[]netip.AddrPort] // the targets of the last search; nil while none is needed
 	dirty       chan struct{}                    // signals that the member list may have changed
+	news        chan struct{}                    // signals that memberlist has something to tell
 	redescribed chan struct{}                    // signals that this member's own description has changed
 
 	ctx     context.Context
@@ -96,7 +98,13 @@ type Gossip struct {
 }
 
 // Start opens the gossip port and returns. The search for the seeds continues in the background until one is reached.
-func Start(c Config) (*Gossip, error) { return start(c, tuned) }
+func Start(c Config) (*Gossip, error) {
+	g, err := start(c, tuned)
+	if err == nil {
+		wheel.MoveGrid(time.Now()) // memberlist's probes then wake the process no more often than its other periodic work
+	}
+	return g, err
+}
 
 func start(c Config, t tuning) (*Gossip, error) {
 	g, err := prepare(c, t)
@@ -116,6 +124,7 @@ func start(c Config, t tuning) (*Gossip, error) {
 	g.working.Go(g.seek)
 	g.working.Go(g.pingAbsent)
 	g.working.Go(g.tell)
+	g.working.Go(g.spreadNews)
 	if g.keys != nil {
 		g.working.Go(g.rereadKeys)
 	}
@@ -132,6 +141,7 @@ func prepare(c Config, t tuning) (_ *Gossip, err error) {
 	g := &Gossip{
 		config: c, tuning: t, name: c.Self.Name(), started: c.Now(),
 		dirty: make(chan struct{}, 1), redescribed: make(chan struct{}, 1), announce: make(chan struct{}, 1),
+		news: make(chan struct{}, 1),
 	}
 	g.SetExpect(c.Expect)
 	for _, s := range c.Join {
@@ -167,8 +177,7 @@ func prepare(c Config, t tuning) (_ *Gossip, err error) {
 
 func (g *Gossip) open(at, advertise netip.AddrPort) error {
 	logs := &logs{
-		log: g.config.Log, panics: g.panics, refuse: g.refuse, suspected: g.suspected, streamed: g.streamed,
-		refuted: func() { g.metrics.refuted.Inc() },
+		log: g.config.Log, panics: g.panics, refuse: g.refuse, suspected: g.suspected, streamed: g.streamed, refuted: g.refuted,
 	}
 	transport, from := g.config.Transport, netip.Addr{}
 	if transport == nil {
@@ -320,6 +329,7 @@ func (g *Gossip) tell() {
 func (g *Gossip) advertise(timeout time.Duration) error {
 	g.announce <- struct{}{}
 	defer func() { <-g.announce }()
+	g.hurry()
 	return g.list.UpdateNode(max(timeout, time.Millisecond))
 }
 
@@ -329,7 +339,7 @@ func (g *Gossip) rereadKeys() {
 		return slices.DeleteFunc(g.roster.known(), func(p Peer) bool { return p.ID == g.config.Self.ID || !p.live() || p.Profile.Keys == "" })
 	}
 	last := ""
-	for g.pause(g.tuning.rereadKeys) {
+	for wheel.Await(g.ctx, g.tuning.rereadKeys) {
 		err := g.keys.reload(g.config.Now())
 		g.keysRefused.Store(err != nil)
 		if err != nil && err.Error() != last {
@@ -355,10 +365,17 @@ func (g *Gossip) refuse(from, reason, why string) {
 }
 
 func (g *Gossip) suspected(name string) {
+	g.hurry()
 	g.metrics.suspicions.Inc()
 	if g.roster.answered(name, false) {
 		g.config.Log.Info("a member does not answer", "member", topology.NodeOf(name))
 	}
+}
+
+// refuted is called when this node has denied that it is suspected or dead.
+func (g *Gossip) refuted() {
+	g.hurry()
+	g.metrics.refuted.Inc()
 }
 
 // streamed records that the named member answered a probe over TCP but not over UDP.
@@ -453,7 +470,7 @@ func (g *Gossip) health() int { return g.list.GetHealthScore() }
 type tuning struct {
 	probe      time.Duration // interval between probes, each of one member
 	timeout    time.Duration // timeout of a direct probe
-	spread     time.Duration // interval between gossip rounds
+	spread     time.Duration // interval between the rounds that spread news
 	debounce   time.Duration // delay between a change and the call of Config.Changed
 	rereadKeys time.Duration
 	firstJoin  time.Duration // delay after the first failed join; it doubles with each failure
@@ -470,11 +487,11 @@ type tuning struct {
 // The probe interval must be more than twice the probe timeout, because the negative answers to indirect probes take
 // that long to arrive. Without them, the probing member considers itself unhealthy.
 //
-// Gossip rounds are frequent, so that a suspected member can refute the suspicion in time. Each member repeats an
+// While there is news, rounds are frequent, so that a suspected member can refute the suspicion in time. Each member repeats an
 // update for two rounds. With only one round, one of nine members would miss one update in twenty until the next
 // exchange of the complete state.
 var tuned = tuning{
-	probe: 250 * time.Millisecond, timeout: 110 * time.Millisecond, spread: 50 * time.Millisecond,
+	probe: wheel.Beat, timeout: 110 * time.Millisecond, spread: 50 * time.Millisecond,
 	debounce: 100 * time.Millisecond, rereadKeys: 2 * time.Second,
 	firstJoin: 250 * time.Millisecond, lastJoin: 5 * time.Second, rejoin: 4 * time.Second,
 	lookup: lookup,
@@ -493,7 +510,7 @@ func (t *tuning) memberlist(at netip.AddrPort) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.BindAddr, c.BindPort = at.Addr().String(), int(at.Port())
 	c.AdvertisePort = c.BindPort
-	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = t.probe, t.timeout, t.spread
+	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = t.probe, t.timeout, t.probe
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = suspicionMult, suspicionMaxMult
 	c.GossipNodes, c.RetransmitMult = spreadTo, repeats
 	c.PushPullInterval, c.TCPTimeout = fullExchange, streamTimeout

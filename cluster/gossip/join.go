@@ -17,6 +17,7 @@ import (
 	"rollcall/cluster/clock"
 	"rollcall/internal/files"
 	"rollcall/internal/logging"
+	"rollcall/internal/wheel"
 )
 
 const (
@@ -51,10 +52,18 @@ func (g *Gossip) seek() {
 		}
 		pauses.Beat(now.Sub(begun))
 		g.remember()
-		if !g.pause(min(heartbeat, max(next.Sub(now), time.Millisecond))) {
+		if !g.awaitSearch(next.Sub(now)) {
 			return
 		}
 	}
+}
+
+// awaitSearch sleeps until the next search is due, or for a heartbeat at most. It reports false if the Gossip is closed first.
+func (g *Gossip) awaitSearch(due time.Duration) bool {
+	if g.joined.Load() && due >= wheel.Beat {
+		return wheel.Await(g.ctx, min(heartbeat, due))
+	}
+	return g.pause(min(heartbeat, max(due, time.Millisecond)))
 }
 
 // delay returns the time until the next search, with jitter.

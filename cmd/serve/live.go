@@ -28,6 +28,9 @@ import (
 // rereadEvery is how often the files that need no reload are read again.
 const rereadEvery = 2 * time.Second
 
+// limitEvery is the interval at which the container's memory limit is read. That takes over a hundred system calls.
+const limitEvery = 8 * time.Second
+
 // live is the part of the configuration that changes while the node runs.
 type live struct {
 	public, admin listenerTLS // their files are guarded by mu
@@ -160,14 +163,18 @@ func (l *live) close() {
 }
 
 func (m *Main) watch(ctx context.Context, s *Flags) {
+	reread, remeasure := wheel.Tick(rereadEvery), wheel.Tick(limitEvery)
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.hangups:
 			_, _ = m.Reload(ctx) // Reload logs the outcome
-		case <-wheel.Tick(rereadEvery):
+		case <-reread:
 			m.reread(ctx, s.ExpectFile)
+			reread = wheel.Tick(rereadEvery)
+		case <-remeasure:
+			remeasure = wheel.Tick(limitEvery)
 			limitMemory(m.log.Logger, system.CgroupLimit)
 		}
 	}

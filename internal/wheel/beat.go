@@ -2,21 +2,27 @@ package wheel
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
 // Beat is the grid on which a process does periodic work, so that one wake-up serves all of it.
 const Beat = 250 * time.Millisecond
 
-// origin is a whole second with a monotonic reading, so the grid stays when the clock is set.
-var origin = func() time.Time {
+// origin is a time on the grid. It has a monotonic reading, so the grid stays when the clock is set.
+var origin atomic.Pointer[time.Time]
+
+func init() {
 	now := time.Now()
-	return now.Add(-time.Duration(now.Nanosecond()))
-}()
+	MoveGrid(now.Add(-time.Duration(now.Nanosecond())))
+}
+
+// MoveGrid makes t a beat. It is for a library whose tickers have begun at t and cannot be moved themselves.
+func MoveGrid(t time.Time) { origin.Store(&t) }
 
 // RoundUp returns the first time from t on that lies on a grid of the given width, which should divide a second.
 func RoundUp(t time.Time, width time.Duration) time.Time {
-	return t.Add((width - t.Sub(origin)%width) % width)
+	return t.Add((width - t.Sub(*origin.Load())%width) % width)
 }
 
 // RoundDown returns the last time up to t that lies on such a grid.

@@ -10,6 +10,7 @@ import (
 
 	"rollcall/cluster/topology"
 	"rollcall/internal/logging"
+	"rollcall/internal/wheel"
 )
 
 // This file decides which of the members that gossip reports may take part in the cluster.
@@ -116,12 +117,12 @@ func (g *Gate) run(ctx context.Context, c GateHooks) {
 	defer g.panics.All("the list of members")
 	var known []topology.Member
 	var mute []string
-	tick := time.NewTicker(gateMeetTime / 10)
-	defer tick.Stop()
+	tick := wheel.Tick(wheel.Beat)
 	for {
 		select {
 		case <-g.kick:
-		case <-tick.C:
+		case <-tick:
+			tick = wheel.Tick(wheel.Beat)
 			g.warn(known, c.Reached)
 			before := mute
 			mute = muteAmong(known, &c)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rollcall/cluster/topology"
+	"rollcall/internal/wheel"
 )
 
 const (
@@ -43,7 +44,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 		select {
 		case <-k.wake:
-		case <-time.After(wait):
+		case <-wheel.Tick(wait):
 		case <-ctx.Done():
 			return
 		}
