@@ -66,7 +66,7 @@ func (w *pingWait) notePing(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pinged = now.Sub(w.since)
-	if w.phase != pingsEnded {
+	if w.phase == noPingExpected || w.phase == beforeWindow {
 		w.plan(now)
 	}
 }

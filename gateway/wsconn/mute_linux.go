@@ -1,6 +1,8 @@
 package wsconn
 
 import (
+	"sync"
+
 	"golang.org/x/sys/unix"
 
 	"rollcall/internal/system"
@@ -34,9 +36,64 @@ func (c *Conn) Mute(payloads ...int) {
 func (c *Conn) Unmute() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.muted {
-		c.wake()
+	if c.muted && !c.busy {
+		c.poller.unmuted.push(c, &c.poller.workers.running)
 	}
+}
+
+// connsPerReader is the number of unmuted connections that may wait for one goroutine.
+const connsPerReader = 256
+
+// unmutedConns reads the connections that are unmuted together. Unlike the workers it takes only as many processors as it must,
+// which leaves the others to input that cannot wait.
+type unmutedConns struct {
+	mu      sync.Mutex
+	waiting []*Conn
+	readers int
+}
+
+func (u *unmutedConns) push(c *Conn, running *sync.WaitGroup) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.waiting = append(u.waiting, c)
+	if len(u.waiting) > u.readers*connsPerReader {
+		u.readers++
+		running.Go(u.read)
+	}
+}
+
+func (u *unmutedConns) read() {
+	for c := u.pop(); c != nil; c = u.pop() {
+		if c.claimMuted() {
+			c.turn()
+		}
+	}
+}
+
+// pop returns the next connection, or nil if the reader should end.
+func (u *unmutedConns) pop() *Conn {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.waiting) == 0 {
+		u.readers--
+		return nil
+	}
+	c := u.waiting[0]
+	u.waiting[0] = nil
+	u.waiting = u.waiting[1:]
+	return c
+}
+
+// claimMuted reports whether the caller must run the connection's turn. It must not if a worker has had other input meanwhile.
+func (c *Conn) claimMuted() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy || !c.muted {
+		return false
+	}
+	c.busy = true
+	c.again = false
+	return true
 }
 
 // endMute lowers the mark of a connection that no worker reads any more.

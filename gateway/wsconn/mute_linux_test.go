@@ -1,12 +1,13 @@
 package wsconn
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"rollcall/test/testkit"
 )
+
+const ack = `{"type":"ack","seq":1234567}`
 
 // eachMuted runs a test with a muted connection, whose messages arrive on the channel.
 func eachMuted(t *testing.T, test func(t *testing.T, s *server, p *peer, c *Conn, read <-chan string)) {
@@ -26,7 +27,7 @@ func eachMuted(t *testing.T, test func(t *testing.T, s *server, p *peer, c *Conn
 				defer c.mu.Unlock()
 				return !c.busy
 			})
-			c.Mute()
+			c.Mute(0, len(ack))
 			test(t, s, p, c, read)
 		})
 	}
@@ -34,7 +35,6 @@ func eachMuted(t *testing.T, test func(t *testing.T, s *server, p *peer, c *Conn
 
 func TestTheAnswersToAHeartbeatWaitUntilUnmute(t *testing.T) {
 	eachMuted(t, func(t *testing.T, _ *server, p *peer, c *Conn, read <-chan string) {
-		const ack = `{"type":"ack","seq":1234567}`
 		p.send(masked(0x8a, ""))
 		p.send(masked(0x81, ack))
 		select {
@@ -54,14 +54,15 @@ func TestTheAnswersToAHeartbeatWaitUntilUnmute(t *testing.T) {
 
 func TestLargerInputDoesNotWaitForUnmute(t *testing.T) {
 	eachMuted(t, func(t *testing.T, _ *server, p *peer, _ *Conn, read <-chan string) {
-		large := strings.Repeat("x", wakingBytes)
-		p.send(masked(0x81, "small"))
-		p.send(masked(0x81, large))
-		for _, want := range []string{"small", large} {
+		p.send(masked(0x81, "x")) // one byte more than the pong
+		p.send(masked(0x81, ack))
+		for _, want := range []string{"x", ack} {
 			if got := within(t, read, "the input"); got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		}
+		p.send(masked(0x81, "x"))
+		within(t, read, "small input after larger")
 	})
 }
 
@@ -80,7 +81,7 @@ func TestAMutedConnectionReadsTheAnswerToItsClose(t *testing.T) {
 		testkit.Eventually(t, "the mark is lowered", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			return c.muting == unmuted
+			return !c.muted
 		})
 		p.send(closeFrame(CodeNormal, ""))
 		p.wantEOF()

@@ -26,6 +26,7 @@ type poller struct {
 	file    *os.File
 	conns   map[int32]*Conn // guarded by pollers.mu
 	workers workerPool
+	unmuted unmutedConns
 }
 
 // polled is the poller's state for one connection. The flags are guarded by the connection's mu.
