@@ -16,6 +16,7 @@ import (
 	"rollcall/internal/parse"
 	"rollcall/persistence/changefeed"
 
+	"rollcall/internal/jsonout"
 	"rollcall/messages"
 	"rollcall/persistence/feed"
 	"rollcall/presence"
@@ -238,10 +239,13 @@ func (l *lines) begin() {
 // so a slow reader delays only its own feed.
 func (l *lines) write(changes []changefeed.Change) error {
 	l.begin()
-	b, err := l.appendChanges(nil, changes)
+	buffer := jsonout.NewBuffer()
+	defer buffer.Release()
+	b, err := l.appendChanges(buffer.Bytes, changes)
 	if err != nil {
 		return err
 	}
+	buffer.Bytes = b
 	now := l.now()
 	due := l.users == nil || now.Sub(l.sentAt).Abs() >= changesQuiet
 	switch {
@@ -272,7 +276,7 @@ func (l *lines) appendChanges(b []byte, changes []changefeed.Change) ([]byte, er
 		}
 		l.token = line.Token
 		l.meter.Add(usage.Deliveries, 1)
-		b = append(append(b, plain(line)...), '\n')
+		b = append(line.appendJSON(b), '\n')
 	}
 	if l.checkpoints && len(changes) > 0 {
 		last := changes[len(changes)-1].Position
@@ -288,6 +292,15 @@ type changeLine struct {
 	Tenant     string            `json:"tenant,omitempty"`
 	TenantName string            `json:"tenantName,omitempty"`
 	Item       messages.ItemJSON `json:"item"`
+}
+
+func (line *changeLine) appendJSON(b []byte) []byte {
+	b = jsonout.String(b, `{"token":`, line.Token)
+	b = jsonout.Flag(b, `,"late":`, line.Late)
+	b = jsonout.Optional(b, `,"tenant":`, line.Tenant)
+	b = jsonout.Optional(b, `,"tenantName":`, line.TenantName)
+	b = line.Item.AppendMembers(append(b, `,"item":{`...))
+	return append(b, "}}"...)
 }
 
 // lineOf returns the line of c. name is the reader's own name for the user, if it has used one.

@@ -27,7 +27,9 @@ func newPingedClient() *pingedClient {
 	return c
 }
 
-func (c *pingedClient) mutePings()        { c.calls = append(c.calls, fmt.Sprint("mute ", c.now.Sub(c.start))) }
+func (c *pingedClient) mutePings() {
+	c.calls = append(c.calls, fmt.Sprint("mute ", c.now.Sub(c.start)))
+}
 func (c *pingedClient) Unmute()           { c.calls = append(c.calls, fmt.Sprint("read ", c.now.Sub(c.start))) }
 func (*pingedClient) beat() time.Duration { return wheel.Beat }
 

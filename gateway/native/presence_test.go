@@ -16,3 +16,14 @@ func TestAReadsItemIsWrittenAsItsTagsSay(t *testing.T) {
 		}
 	}
 }
+
+func TestALineOfTheFeedIsWrittenAsItsTagsSay(t *testing.T) {
+	full, lines := testkit.VaryFields(changeLine{})
+	lines["full"] = full
+	lines["zero"] = changeLine{}
+	for name, line := range lines {
+		if got, want := string(line.appendJSON(nil)), string(plain(line)); got != want {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
+		}
+	}
+}
