@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"rollcall/cluster/topology"
@@ -244,11 +246,7 @@ func (r *restore) run() error {
 	}
 	r.report.Node = s.Node()
 	if err = r.fill(s); err == nil {
-		err = r.compare(s)
-	}
-	if err == nil {
-		r.progress("checking digests", 0, 0)
-		r.report.Check, err = s.Check(r.ctx, CheckConfig{})
+		err = r.compareAndCheck(s)
 	}
 	// Only unreachable values and wrong digests mean that the restore went wrong. The check's other findings were
 	// already in the backup.
@@ -261,6 +259,19 @@ func (r *restore) run() error {
 		err = r.cfg.Verify()
 	}
 	return err
+}
+
+// compareAndCheck compares the store with the files, and checks its digests meanwhile.
+func (r *restore) compareAndCheck(s Target) error {
+	var checking sync.WaitGroup
+	var checkErr error
+	checking.Go(func() { r.report.Check, checkErr = s.Check(r.ctx, CheckConfig{}) })
+	err := r.compare(s)
+	if err == nil {
+		r.progress("checking digests", 0, 0)
+	}
+	checking.Wait()
+	return cmp.Or(err, checkErr)
 }
 
 // settle puts the finished store in the place of the previous one, if there is one.
