@@ -30,7 +30,10 @@ func (g *Gossip) spreadNews() {
 		for owed := repeatsAmong(len(others) + 1); owed > 0 && len(others) > 0 && g.pause(wait); {
 			dice.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 			told := slices.Clone(others[:min(spreadTo, len(others))])
-			rounds.Go(func() { g.answering(told) })
+			rounds.Go(func() {
+				defer g.panics.All("the spreading of news")
+				g.answering(told)
+			})
 			owed -= len(told)
 			wait = g.tuning.spread
 		}

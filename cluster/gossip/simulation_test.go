@@ -299,3 +299,18 @@ func TestBlockedUDPIsLogged(t *testing.T) {
 		}
 	})
 }
+
+// memberlist's own rounds alone would take up to twice as long.
+func TestSimulatedNewsIsHurried(t *testing.T) {
+	simulate(t, seedsOf(1, 2, 3), 9, func(w *world) {
+		w.until(5*time.Second, ids(0, 9)...)
+		time.Sleep(2*time.Second + time.Duration(w.wires.seed)*70*time.Millisecond)
+		w.node(1).Update(func(m *topology.Member) { m.Leaving = true })
+		time.Sleep(tuned.debounce + 2*tuned.spread)
+		for _, n := range w.live() {
+			if !n.last()[1].Leaving {
+				w.Errorf("%s does not know that n01 leaves", n.member.ID)
+			}
+		}
+	})
+}

@@ -26,7 +26,7 @@ func TestSyncTimeFollowsTheDisk(t *testing.T) {
 		wg.Go(func() { p.Run(ctx, dir, syncFile, slog.New(slog.DiscardHandler)) })
 		for _, step := range []struct{ after, want time.Duration }{
 			{900 * time.Millisecond, 300 * time.Millisecond},
-			{10100 * time.Millisecond, 10 * time.Second}, // the second sync hangs
+			{10350 * time.Millisecond, 10 * time.Second}, // the second sync begins on the beat at 1.25 s, and hangs
 			{time.Minute, time.Millisecond},
 		} {
 			time.Sleep(step.after)

@@ -33,6 +33,7 @@ var unguarded = map[string]string{
 	"cmd/serve Signalled":                      "it only waits",
 	"gateway/native API.serveLines":            "it only cancels",
 	"gateway/wsconn workerPool.start":          "what a peer sends is handled under a guard",
+	"gateway/wsconn unmutedConns.push":         "as workerPool.start",
 	"gateway/wsconn pollers.start":             "it only queues connections",
 	"gateway/wsconn hijackStream":              "it forgets what it reads",
 	"persistence/database DB.shutDown":         "the store is closed: with the node, or by a command",

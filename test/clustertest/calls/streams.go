@@ -28,7 +28,11 @@ var frames = map[string]func(*maker) (object, map[string]string){
 		return object{"active": m.often(5), "asleep": m.often(5)}, nil
 	},
 	"token": func(*maker) (object, map[string]string) { return object{"token": "{{token}}"}, nil },
-	"ping":  func(*maker) (object, map[string]string) { return object{}, nil },
+	"ping": func(m *maker) (object, map[string]string) {
+		f := object{}
+		m.maybe(f, "quiet", m.often(5))
+		return f, nil
+	},
 	"hello": nil, // sent separately, to begin a connection
 	"bye":   nil, // sent separately, to end a connection
 }
