@@ -27,7 +27,7 @@ func (g *Gossip) pingAbsent() {
 		before := answers
 		answers = map[netip.AddrPort]int{}
 		var back []netip.AddrPort
-		for _, at := range g.answering(some(dice, g.absent())) {
+		for _, at := range g.answering(append(some(dice, g.absent()), g.suspects()...)) {
 			if answers[at] = before[at] + 1; answers[at] <= contactTimes {
 				back = append(back, at)
 			}
@@ -50,6 +50,17 @@ func (g *Gossip) absent() (addrs []netip.AddrPort) {
 	return slices.DeleteFunc(addrs, func(at netip.AddrPort) bool {
 		return slices.ContainsFunc(all, func(p Peer) bool { return p.live() && p.Gossip == at.String() })
 	})
+}
+
+// suspects returns the addresses of the members whose probe has failed. The news of that may have been lost with the probe. A
+// contact tells such a member of the suspicion, so that it can refute it.
+func (g *Gossip) suspects() (addrs []netip.AddrPort) {
+	for _, p := range g.roster.all() {
+		if at, err := netip.ParseAddrPort(p.Gossip); err == nil && p.State == Suspect {
+			addrs = append(addrs, at)
+		}
+	}
+	return addrs
 }
 
 // answering returns the addresses at which any process answers a ping.

@@ -10,7 +10,8 @@
 // leaving member stays in the list, marked as leaving, until it has left. A member that is declared dead stays for a
 // while if it flaps, or if Config.Answers contradicts the report.
 //
-// memberlist gossips only as often as it probes. A node that has news spreads it faster, by pings that carry it.
+// memberlist gossips only as often as it probes. A node that has news spreads it faster, by pings that carry it. It
+// also contacts a member that it suspects as soon as that answers, so that a short break makes nobody count as dead.
 //
 // A restarted node has the same id and a higher incarnation, and the list names the highest live one. A process that
 // sees a higher incarnation of itself reports that in its log and in Ready. A member that was cut off or wrongly

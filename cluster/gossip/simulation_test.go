@@ -314,3 +314,32 @@ func TestSimulatedNewsIsHurried(t *testing.T) {
 		}
 	})
 }
+
+// A member that is cut off for a moment suspects another, and its news of that is lost too.
+func TestSimulatedShortBreakKillsNobody(t *testing.T) {
+	testkit.Slow(t)
+	const members, breaks = 9, 20
+	simulate(t, seedsOf(1), members, func(w *world) {
+		w.until(5*time.Second, ids(0, members)...)
+		reported := func() (deaths int) {
+			for _, n := range w.live() {
+				deaths += n.log.count("a member is gone")
+			}
+			return deaths
+		}
+		fatal := 0
+		for range breaks {
+			before := reported()
+			w.wires.split(w.wiresOf(0, 1), w.wiresOf(1, members), false, false)
+			time.Sleep(400 * time.Millisecond)
+			w.wires.split(w.wiresOf(0, 1), w.wiresOf(1, members), false, true)
+			time.Sleep(5037 * time.Millisecond)
+			if reported() > before {
+				fatal++
+			}
+		}
+		if fatal > 2 {
+			w.Errorf("%d of %d breaks had a member declared dead", fatal, breaks)
+		}
+	})
+}
