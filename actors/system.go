@@ -228,6 +228,7 @@ func (s *System) onMembersChanged(c cluster.Change) {
 	}
 	if len(c.New) > 0 { // it may be back from a partition
 		s.gateway.NoteFault()
+		s.gateway.NoteNewMembers()
 	}
 	s.reregister(c.Lost)
 	s.groups.Rooms().MembersChanged()

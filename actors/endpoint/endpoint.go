@@ -151,6 +151,8 @@ func (e *endpoint) Receive(ctx actor.Context) {
 		e.onAck(m)
 	case attentionPing:
 		e.client.onPing(m)
+	case olderMember:
+		e.client.onOlderMember()
 	case *watch:
 		e.watches.onWatch(m)
 	case listAnswer:

@@ -196,18 +196,27 @@ func (c *connection) onSilence(m silence) {
 // graceEnd returns when the session of a device that is disconnected or absent should end.
 func (c *connection) graceEnd(now time.Time) time.Time {
 	grace := c.endpoint.gw.Policies.Of(c.endpoint.key.User.Tenant).Grace
-	until := cmp.Or(c.lostAt, now).Add(grace)
-	if !c.sleptAt.IsZero() {
-		until = c.sleptAt.Add(grace)
-	} else if c.silent() && c.attention == quiet {
-		until = c.silentSince.Add(online.QuietTime + silenceLost + grace)
-	} else if c.silent() {
-		until = c.silentSince.Add(silenceLost + grace)
-	}
+	until := c.graceStart(now).Add(grace)
 	if soon := now.Add(SilentCheckEvery); until.Before(soon) {
 		return soon
 	}
 	return now.Add(until.Sub(now)) // the clock may have been set since the connection's times were taken
+}
+
+func (c *connection) graceStart(now time.Time) time.Time {
+	heartbeatDue := c.lastHeard().Add(online.QuietTime)
+	switch {
+	case !c.sleptAt.IsZero():
+		return c.sleptAt
+	case c.silent() && c.attention == quiet:
+		return c.silentSince.Add(online.QuietTime + silenceLost)
+	case c.silent():
+		return c.silentSince.Add(silenceLost)
+	case c.conn == nil && c.attention == quiet && c.lostBy == online.Dropped && heartbeatDue.After(c.lostAt):
+		// A proxy may have closed only this side. The client finds that out when its heartbeat does not come.
+		return heartbeatDue
+	}
+	return cmp.Or(c.lostAt, now)
 }
 
 // firstBeat returns the delay before an endpoint's first heartbeat. It varies by endpoint, so that clients that connect

@@ -5,6 +5,7 @@ import (
 
 	"rollcall/actors/online"
 	"rollcall/cluster/topology"
+	"rollcall/presence"
 )
 
 // A client that nobody looks at is quiet. Its updates wait in the queue, where a newer state replaces an older one, and leave
@@ -78,6 +79,23 @@ func (c *connection) onPing(m attentionPing) {
 		// The ping takes the place of the heartbeat, which never comes while a quiet client goes on pinging.
 		c.checkAt = e.gw.onBeat(now.Add(c.longestSilence()))
 		e.watches.renewIfDue(now)
+	}
+}
+
+// olderMember reports that a member has joined which does not wait longer for a quiet device.
+type olderMember struct{}
+
+// NoteNewMembers makes the quiet clients ping again if a member does not know that clients can be quiet.
+func (g *Gateway) NoteNewMembers() {
+	if !g.Node.Table().AllSpeak(topology.QuietProtocol) {
+		g.tell(func(presence.UserID) bool { return true }, olderMember{})
+	}
+}
+
+func (c *connection) onOlderMember() {
+	if c.conn != nil && c.attention == quiet {
+		c.endpoint.session.reportQuiet(c.endpoint.gw.Now())
+		c.owePong()
 	}
 }
 

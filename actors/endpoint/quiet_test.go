@@ -211,3 +211,27 @@ func TestAQuietClientThatPingsKeepsItsStoredList(t *testing.T) {
 		}
 	})
 }
+
+// A proxy may close only the node's side. The client finds that out when its heartbeat does not come.
+func TestTheGraceOfAQuietDeviceThatIsDroppedBeginsWhenItCanKnow(t *testing.T) {
+	for cause, lasts := range map[online.Cause]time.Duration{online.Dropped: 35 * time.Second, online.Closed: 15 * time.Second} {
+		Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
+			alice, bob := w.Connect(Alice, "tab"), w.Connect(Bob, "desk")
+			alice.Session(presence.Web, presence.Busy, presence.ActBusy)
+			bob.Add(Alice)
+			Wait(time.Second)
+			bob.Forget()
+			goQuiet(t, alice)
+			alice.Speak()
+			Wait(5 * time.Second)
+
+			alice.Link.ClosedBecause(cause)
+			Wait(lasts - time.Second)
+			bob.NeverSaw(presence.Offline)
+			Wait(2 * time.Second)
+			if shows(bob, Alice) != presence.Offline {
+				t.Errorf("%v: after %s it is %v", cause, lasts, shows(bob, Alice))
+			}
+		})
+	}
+}

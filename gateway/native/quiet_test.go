@@ -281,9 +281,13 @@ func TestAQuietClientPingsWhileAMemberHasAnOlderProtocol(t *testing.T) {
 		cluster := n.Front.Actors.Cluster()
 		cluster.Connect(silentLinks{})
 		s := resting(t, n, binary)
+		n.stop() // no heartbeat comes
 		self := cluster.Table().Members[0]
 		for _, protocol := range []uint32{topology.QuietProtocol - 1, topology.QuietProtocol} {
 			cluster.SetMembers([]topology.Member{self, {ID: "other", Incarnation: 1, Roles: topology.Gateway, Protocol: protocol}})
+			if protocol < topology.QuietProtocol {
+				s.await("it is told to ping again", func(x shown) bool { return x.pingAfterMs == 0 })
+			}
 			if x := s.ping(true); x.refusals > 0 || (x.pingAfterMs == 0) != (protocol < topology.QuietProtocol) {
 				t.Errorf("beside a member with the protocol %d it has got %+v", protocol, x)
 			}

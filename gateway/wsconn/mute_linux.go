@@ -18,7 +18,8 @@ const (
 func (c *Conn) Mute(payloads ...int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.poller == nil || c.ended || c.sealed.Load() {
+	if c.poller == nil || c.busy || c.sealed.Load() {
+		// Only the turn of an idle connection would lower the mark again.
 		return
 	}
 	waiting := 0
