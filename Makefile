@@ -91,7 +91,7 @@ compare: bin/centrifugo bin/nats-server ## measure a node beside mosquitto, NATS
 
 .PHONY: compare-day
 compare-day: ROUNDS := 3
-compare-day: bin/centrifugo bin/nats-server ## measure a working day with TLS beside mosquitto, NATS and Centrifugo; 9 minutes for each of ROUNDS (3)
+compare-day: bin/centrifugo bin/nats-server ## measure a working day with TLS beside mosquitto, NATS and Centrifugo; 10 minutes for each of ROUNDS (3)
 	@tools/compare -day -rounds $(ROUNDS) -into docs/performance.md
 
 .PHONY: compare-cluster
