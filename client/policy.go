@@ -29,6 +29,7 @@ type Policy struct {
 	ChangeInterval time.Duration       // minimum time between two announced changes of a user
 	Quotas         map[string]int      // keyed by the protocol's names, such as "endpoints"
 	History        *time.Duration      // how long the causes of changes are kept; nil leaves it unchanged
+	Background     *time.Duration      // the longest time for which a device in the background is Away; likewise
 }
 
 // Policy returns the policy of the tenant with the given GUID. It needs a token of one of the tenant's applications
@@ -73,7 +74,7 @@ func (a *API) policy(ctx context.Context, tenant string, r request) (p Policy, f
 func readPolicy(text []byte) (Policy, error) {
 	j := struct {
 		Policy
-		Version, Federation, IdleAfter, AwayAfter, Grace, ChangeInterval, History string
+		Version, Federation, IdleAfter, AwayAfter, Grace, ChangeInterval, History, Background string
 	}{}
 	errs := []error{json.Unmarshal(text, &j), nil, nil}
 	p := j.Policy
@@ -91,6 +92,9 @@ func readPolicy(text []byte) (Policy, error) {
 	if j.History != "" {
 		p.History = new(duration(j.History))
 	}
+	if j.Background != "" {
+		p.Background = new(duration(j.Background))
+	}
 	return p, errors.Join(errs...)
 }
 
@@ -102,6 +106,9 @@ func (p *Policy) write(fields map[string]any) {
 	fields["grace"], fields["changeInterval"] = presence.FormatDuration(p.Grace), presence.FormatDuration(p.ChangeInterval)
 	if p.History != nil {
 		fields["history"] = presence.FormatDuration(*p.History)
+	}
+	if p.Background != nil {
+		fields["background"] = presence.FormatDuration(*p.Background)
 	}
 	fields["optIn"], fields["mutualHiding"] = p.OptIn, p.MutualHiding
 	fields["withoutDevice"], fields["lastSeen"] = p.WithoutDevice, p.LastSeen

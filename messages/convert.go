@@ -272,6 +272,9 @@ func FromPolicy(p presence.Policy) (*Policy, error) {
 	if p.History != presence.DefaultHistory {
 		m.HistoryMs = new(p.History.Milliseconds())
 	}
+	if p.Background != presence.MaxBackground {
+		m.BackgroundMs = new(p.Background.Milliseconds())
+	}
 	for _, t := range p.List {
 		m.List = append(m.List, append([]byte(nil), t[:]...))
 	}
@@ -296,10 +299,14 @@ func ToPolicy(m *Policy) (presence.Policy, error) {
 		Version: presence.Version(m.GetVersion()), Org: m.GetOrg(), Federation: presence.Federation(m.GetFederation()),
 		Privacy: m.GetPrivacy(), Rules: presence.Rules{IdleAfter: ms(m.GetIdleAfterMs()), AwayAfter: ms(m.GetAwayAfterMs()), Unseen: m.GetUnseen()},
 		Grace: ms(m.GetGraceMs()), ChangeInterval: ms(m.GetChangeIntervalMs()), History: presence.DefaultHistory,
+		Background: presence.MaxBackground,
 	}
 	p.Rules.OptIn, p.Rules.Mutual, p.Rules.WithoutDevice = m.GetOptIn(), m.GetMutual(), m.GetWithoutDevice()
 	if m != nil && m.HistoryMs != nil {
 		p.History = ms(*m.HistoryMs)
+	}
+	if m != nil && m.BackgroundMs != nil {
+		p.Background = ms(*m.BackgroundMs)
 	}
 	for i, t := range append([][]byte{m.GetTenant()}, m.GetList()...) {
 		if len(t) != len(presence.TenantID{}) {

@@ -833,6 +833,7 @@ type Subscribed struct {
 	Session       bool                   `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`                            // the endpoint has a live session, which its gateway keeps alive
 	Stale         bool                   `protobuf:"varint,5,opt,name=stale,proto3" json:"stale,omitempty"`                                // the list's lease is due for renewal
 	AsleepUntil   int64                  `protobuf:"varint,6,opt,name=asleep_until,json=asleepUntil,proto3" json:"asleep_until,omitempty"` // when the session of a sleeping device ends, in Unix ms of the cluster's clock; otherwise 0
+	SessionLost   bool                   `protobuf:"varint,7,opt,name=session_lost,json=sessionLost,proto3" json:"session_lost,omitempty"` // the endpoint has had a session, which has ended or is in the background
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -907,6 +908,13 @@ func (x *Subscribed) GetAsleepUntil() int64 {
 		return x.AsleepUntil
 	}
 	return 0
+}
+
+func (x *Subscribed) GetSessionLost() bool {
+	if x != nil {
+		return x.SessionLost
+	}
+	return false
 }
 
 // KeepSubscription stores a webhook subscription. It is sent to the actor of the subscription's creator.
@@ -3648,7 +3656,7 @@ const file_node_proto_rawDesc = "" +
 	"\x05write\x18\b \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\x12!\n" +
 	"\fwithout_list\x18\t \x01(\bR\vwithoutList\x12\x12\n" +
 	"\x04peek\x18\n" +
-	" \x01(\bR\x04peek\"\xea\x01\n" +
+	" \x01(\bR\x04peek\"\x8d\x02\n" +
 	"\n" +
 	"Subscribed\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12.\n" +
@@ -3656,7 +3664,8 @@ const file_node_proto_rawDesc = "" +
 	"\arefused\x18\x03 \x03(\v2\x14.rollcall.v1.UserRunR\arefused\x12\x18\n" +
 	"\asession\x18\x04 \x01(\bR\asession\x12\x14\n" +
 	"\x05stale\x18\x05 \x01(\bR\x05stale\x12!\n" +
-	"\fasleep_until\x18\x06 \x01(\x03R\vasleepUntil\"q\n" +
+	"\fasleep_until\x18\x06 \x01(\x03R\vasleepUntil\x12!\n" +
+	"\fsession_lost\x18\a \x01(\bR\vsessionLost\"q\n" +
 	"\x10KeepSubscription\x12.\n" +
 	"\aelement\x18\x01 \x01(\v2\x14.rollcall.v1.ElementR\aelement\x12-\n" +
 	"\x05write\x18\x02 \x01(\v2\x17.rollcall.v1.WriteStampR\x05write\"\xfb\x01\n" +

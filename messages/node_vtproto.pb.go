@@ -786,6 +786,16 @@ func (m *Subscribed) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SessionLost {
+		i--
+		if m.SessionLost {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.AsleepUntil != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AsleepUntil))
 		i--
@@ -3719,6 +3729,9 @@ func (m *Subscribed) SizeVT() (n int) {
 	}
 	if m.AsleepUntil != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.AsleepUntil))
+	}
+	if m.SessionLost {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6668,6 +6681,26 @@ func (m *Subscribed) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field SessionLost", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.SessionLost = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1808,8 +1808,9 @@ type Policy struct {
 	GraceMs          int64                  `protobuf:"varint,9,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
 	ChangeIntervalMs int64                  `protobuf:"varint,10,opt,name=change_interval_ms,json=changeIntervalMs,proto3" json:"change_interval_ms,omitempty"`
 	QuotasJson       []byte                 `protobuf:"bytes,11,opt,name=quotas_json,json=quotasJson,proto3" json:"quotas_json,omitempty"`
-	Unseen           bool                   `protobuf:"varint,12,opt,name=unseen,proto3" json:"unseen,omitempty"`                              // hide the "last seen" time of all users
-	HistoryMs        *int64                 `protobuf:"varint,13,opt,name=history_ms,json=historyMs,proto3,oneof" json:"history_ms,omitempty"` // unset means the default
+	Unseen           bool                   `protobuf:"varint,12,opt,name=unseen,proto3" json:"unseen,omitempty"`                                       // hide the "last seen" time of all users
+	HistoryMs        *int64                 `protobuf:"varint,13,opt,name=history_ms,json=historyMs,proto3,oneof" json:"history_ms,omitempty"`          // unset means the default
+	BackgroundMs     *int64                 `protobuf:"varint,14,opt,name=background_ms,json=backgroundMs,proto3,oneof" json:"background_ms,omitempty"` // likewise
 	OptIn            bool                   `protobuf:"varint,140,opt,name=opt_in,json=optIn,proto3" json:"opt_in,omitempty"`
 	Mutual           bool                   `protobuf:"varint,141,opt,name=mutual,proto3" json:"mutual,omitempty"`
 	WithoutDevice    bool                   `protobuf:"varint,160,opt,name=without_device,json=withoutDevice,proto3" json:"without_device,omitempty"`
@@ -1934,6 +1935,13 @@ func (x *Policy) GetUnseen() bool {
 func (x *Policy) GetHistoryMs() int64 {
 	if x != nil && x.HistoryMs != nil {
 		return *x.HistoryMs
+	}
+	return 0
+}
+
+func (x *Policy) GetBackgroundMs() int64 {
+	if x != nil && x.BackgroundMs != nil {
+		return *x.BackgroundMs
 	}
 	return 0
 }
@@ -2175,7 +2183,7 @@ const file_presence_proto_rawDesc = "" +
 	"\x06Change\x12%\n" +
 	"\x04user\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12(\n" +
 	"\x05state\x18\x02 \x01(\v2\x12.rollcall.v1.StateR\x05state\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x06R\aversion\"\xf0\x03\n" +
+	"\aversion\x18\x03 \x01(\x06R\aversion\"\xac\x04\n" +
 	"\x06Policy\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x06R\aversion\x12\x10\n" +
@@ -2194,11 +2202,13 @@ const file_presence_proto_rawDesc = "" +
 	"quotasJson\x12\x16\n" +
 	"\x06unseen\x18\f \x01(\bR\x06unseen\x12\"\n" +
 	"\n" +
-	"history_ms\x18\r \x01(\x03H\x00R\thistoryMs\x88\x01\x01\x12\x16\n" +
+	"history_ms\x18\r \x01(\x03H\x00R\thistoryMs\x88\x01\x01\x12(\n" +
+	"\rbackground_ms\x18\x0e \x01(\x03H\x01R\fbackgroundMs\x88\x01\x01\x12\x16\n" +
 	"\x06opt_in\x18\x8c\x01 \x01(\bR\x05optIn\x12\x17\n" +
 	"\x06mutual\x18\x8d\x01 \x01(\bR\x06mutual\x12&\n" +
 	"\x0ewithout_device\x18\xa0\x01 \x01(\bR\rwithoutDeviceB\r\n" +
-	"\v_history_ms\"^\n" +
+	"\v_history_msB\x10\n" +
+	"\x0e_background_ms\"^\n" +
 	"\x06Ending\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\rR\x05cause\x12\x12\n" +

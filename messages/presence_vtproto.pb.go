@@ -1782,6 +1782,11 @@ func (m *Policy) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i--
 		dAtA[i] = 0xe0
 	}
+	if m.BackgroundMs != nil {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.BackgroundMs))
+		i--
+		dAtA[i] = 0x70
+	}
 	if m.HistoryMs != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.HistoryMs))
 		i--
@@ -2670,6 +2675,9 @@ func (m *Policy) SizeVT() (n int) {
 	}
 	if m.HistoryMs != nil {
 		n += 1 + protohelpers.SizeOfVarint(uint64(*m.HistoryMs))
+	}
+	if m.BackgroundMs != nil {
+		n += 1 + protohelpers.SizeOfVarint(uint64(*m.BackgroundMs))
 	}
 	if m.OptIn {
 		n += 3
@@ -6967,6 +6975,26 @@ func (m *Policy) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.HistoryMs = &v
+		case 14:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field BackgroundMs", wireType)
+			}
+			var v int64
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.BackgroundMs = &v
 		case 140:
 			if wireType != 0 {
 				return fmt.Errorf("proto: wrong wireType = %d for field OptIn", wireType)

@@ -292,6 +292,10 @@ type Hello struct {
 	UnstoredList  bool                   `protobuf:"varint,7,opt,name=unstored_list,json=unstoredList,proto3" json:"unstored_list,omitempty"`    // the client sends its watch list in every new session, so it need not be stored
 	Movable       bool                   `protobuf:"varint,8,opt,name=movable,proto3" json:"movable,omitempty"`                                  // the client follows a going_away notice that comes instead of the welcome
 	ChangeNotices bool                   `protobuf:"varint,9,opt,name=change_notices,json=changeNotices,proto3" json:"change_notices,omitempty"` // the client wants Changed frames
+	Availability  string                 `protobuf:"bytes,10,opt,name=availability,proto3" json:"availability,omitempty"`                        // the device's state, as in a publish of the source client; empty publishes nothing
+	Activity      string                 `protobuf:"bytes,11,opt,name=activity,proto3" json:"activity,omitempty"`
+	IdleMs        *int64                 `protobuf:"varint,12,opt,name=idle_ms,json=idleMs,proto3,oneof" json:"idle_ms,omitempty"`
+	WatchList     *WatchList             `protobuf:"bytes,13,opt,name=watch_list,json=watchList,proto3" json:"watch_list,omitempty"` // replaces the stream's list, and implies unstored_list
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +393,78 @@ func (x *Hello) GetChangeNotices() bool {
 	return false
 }
 
+func (x *Hello) GetAvailability() string {
+	if x != nil {
+		return x.Availability
+	}
+	return ""
+}
+
+func (x *Hello) GetActivity() string {
+	if x != nil {
+		return x.Activity
+	}
+	return ""
+}
+
+func (x *Hello) GetIdleMs() int64 {
+	if x != nil && x.IdleMs != nil {
+		return *x.IdleMs
+	}
+	return 0
+}
+
+func (x *Hello) GetWatchList() *WatchList {
+	if x != nil {
+		return x.WatchList
+	}
+	return nil
+}
+
+type WatchList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Users         []string               `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchList) Reset() {
+	*x = WatchList{}
+	mi := &file_wire_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchList) ProtoMessage() {}
+
+func (x *WatchList) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchList.ProtoReflect.Descriptor instead.
+func (*WatchList) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *WatchList) GetUsers() []string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
 // SourcePublish names a source and its new value. It uses the same names as the JSON subprotocol.
 type SourcePublish struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -418,7 +494,7 @@ type SourcePublish struct {
 
 func (x *SourcePublish) Reset() {
 	*x = SourcePublish{}
-	mi := &file_wire_proto_msgTypes[2]
+	mi := &file_wire_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +506,7 @@ func (x *SourcePublish) String() string {
 func (*SourcePublish) ProtoMessage() {}
 
 func (x *SourcePublish) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[2]
+	mi := &file_wire_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +519,7 @@ func (x *SourcePublish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SourcePublish.ProtoReflect.Descriptor instead.
 func (*SourcePublish) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{2}
+	return file_wire_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SourcePublish) GetSource() string {
@@ -591,13 +667,14 @@ type WatchRequest struct {
 	Add           []string               `protobuf:"bytes,1,rep,name=add,proto3" json:"add,omitempty"`
 	Remove        []string               `protobuf:"bytes,2,rep,name=remove,proto3" json:"remove,omitempty"`
 	Replace       bool                   `protobuf:"varint,3,opt,name=replace,proto3" json:"replace,omitempty"`
+	WatchList     *WatchList             `protobuf:"bytes,4,opt,name=watch_list,json=watchList,proto3" json:"watch_list,omitempty"` // the whole list, in place of the other fields
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_wire_proto_msgTypes[3]
+	mi := &file_wire_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -609,7 +686,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[3]
+	mi := &file_wire_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -622,7 +699,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{3}
+	return file_wire_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WatchRequest) GetAdd() []string {
@@ -646,6 +723,13 @@ func (x *WatchRequest) GetReplace() bool {
 	return false
 }
 
+func (x *WatchRequest) GetWatchList() *WatchList {
+	if x != nil {
+		return x.WatchList
+	}
+	return nil
+}
+
 type Ack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
@@ -655,7 +739,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_wire_proto_msgTypes[4]
+	mi := &file_wire_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +751,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[4]
+	mi := &file_wire_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +764,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{4}
+	return file_wire_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Ack) GetSeq() uint64 {
@@ -700,7 +784,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +796,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[5]
+	mi := &file_wire_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +809,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{5}
+	return file_wire_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Ping) GetSeq() uint64 {
@@ -745,14 +829,15 @@ func (x *Ping) GetQuiet() bool {
 type Activity struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Active        bool                   `protobuf:"varint,1,opt,name=active,proto3" json:"active,omitempty"`
-	Asleep        bool                   `protobuf:"varint,2,opt,name=asleep,proto3" json:"asleep,omitempty"` // the device is asleep, frozen or closed until it sends another Activity or publishes
+	Asleep        bool                   `protobuf:"varint,2,opt,name=asleep,proto3" json:"asleep,omitempty"`                                 // the device is asleep, frozen or closed until it sends another Activity or publishes
+	BackgroundMs  int64                  `protobuf:"varint,3,opt,name=background_ms,json=backgroundMs,proto3" json:"background_ms,omitempty"` // with asleep: the device is Away for this long without a connection, which the node closes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Activity) Reset() {
 	*x = Activity{}
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +849,7 @@ func (x *Activity) String() string {
 func (*Activity) ProtoMessage() {}
 
 func (x *Activity) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[6]
+	mi := &file_wire_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +862,7 @@ func (x *Activity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Activity.ProtoReflect.Descriptor instead.
 func (*Activity) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{6}
+	return file_wire_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Activity) GetActive() bool {
@@ -794,6 +879,13 @@ func (x *Activity) GetAsleep() bool {
 	return false
 }
 
+func (x *Activity) GetBackgroundMs() int64 {
+	if x != nil {
+		return x.BackgroundMs
+	}
+	return 0
+}
+
 type TokenRefresh struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -803,7 +895,7 @@ type TokenRefresh struct {
 
 func (x *TokenRefresh) Reset() {
 	*x = TokenRefresh{}
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +907,7 @@ func (x *TokenRefresh) String() string {
 func (*TokenRefresh) ProtoMessage() {}
 
 func (x *TokenRefresh) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[7]
+	mi := &file_wire_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +920,7 @@ func (x *TokenRefresh) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRefresh.ProtoReflect.Descriptor instead.
 func (*TokenRefresh) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{7}
+	return file_wire_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TokenRefresh) GetToken() string {
@@ -846,7 +938,7 @@ type Bye struct {
 
 func (x *Bye) Reset() {
 	*x = Bye{}
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -858,7 +950,7 @@ func (x *Bye) String() string {
 func (*Bye) ProtoMessage() {}
 
 func (x *Bye) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[8]
+	mi := &file_wire_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -871,7 +963,7 @@ func (x *Bye) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bye.ProtoReflect.Descriptor instead.
 func (*Bye) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{8}
+	return file_wire_proto_rawDescGZIP(), []int{9}
 }
 
 type ServerFrame struct {
@@ -896,7 +988,7 @@ type ServerFrame struct {
 
 func (x *ServerFrame) Reset() {
 	*x = ServerFrame{}
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +1000,7 @@ func (x *ServerFrame) String() string {
 func (*ServerFrame) ProtoMessage() {}
 
 func (x *ServerFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[9]
+	mi := &file_wire_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +1013,7 @@ func (x *ServerFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerFrame.ProtoReflect.Descriptor instead.
 func (*ServerFrame) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{9}
+	return file_wire_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ServerFrame) GetId() uint64 {
@@ -1100,13 +1192,14 @@ type Welcome struct {
 	PingAfterMs     int64                  `protobuf:"varint,12,opt,name=ping_after_ms,json=pingAfterMs,proto3" json:"ping_after_ms,omitempty"`               // the silence after which a client should ping
 	IdlePingAfterMs int64                  `protobuf:"varint,13,opt,name=idle_ping_after_ms,json=idlePingAfterMs,proto3" json:"idle_ping_after_ms,omitempty"` // the same for a client that nobody is looking at
 	MaxRooms        uint32                 `protobuf:"varint,14,opt,name=max_rooms,json=maxRooms,proto3" json:"max_rooms,omitempty"`                          // the rooms of one connection; so many enterRoom frames are exempt from the rate limit
+	Present         bool                   `protobuf:"varint,15,opt,name=present,proto3" json:"present,omitempty"`                                            // the node publishes the state in the hello
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_wire_proto_msgTypes[10]
+	mi := &file_wire_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1211,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[10]
+	mi := &file_wire_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1224,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{10}
+	return file_wire_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Welcome) GetEndpoint() string {
@@ -1232,6 +1325,13 @@ func (x *Welcome) GetMaxRooms() uint32 {
 	return 0
 }
 
+func (x *Welcome) GetPresent() bool {
+	if x != nil {
+		return x.Present
+	}
+	return false
+}
+
 type Done struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       uint64                 `protobuf:"fixed64,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -1246,7 +1346,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1358,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[11]
+	mi := &file_wire_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1371,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{11}
+	return file_wire_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Done) GetVersion() uint64 {
@@ -1328,7 +1428,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1440,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[12]
+	mi := &file_wire_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1453,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{12}
+	return file_wire_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Failure) GetCode() string {
@@ -1394,7 +1494,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1506,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[13]
+	mi := &file_wire_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1519,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{13}
+	return file_wire_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Batch) GetSeq() uint64 {
@@ -1461,7 +1561,7 @@ type PresenceItem struct {
 
 func (x *PresenceItem) Reset() {
 	*x = PresenceItem{}
-	mi := &file_wire_proto_msgTypes[14]
+	mi := &file_wire_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1573,7 @@ func (x *PresenceItem) String() string {
 func (*PresenceItem) ProtoMessage() {}
 
 func (x *PresenceItem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[14]
+	mi := &file_wire_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1586,7 @@ func (x *PresenceItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceItem.ProtoReflect.Descriptor instead.
 func (*PresenceItem) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{14}
+	return file_wire_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PresenceItem) GetUser() string {
@@ -1623,7 +1723,7 @@ type GroupView struct {
 
 func (x *GroupView) Reset() {
 	*x = GroupView{}
-	mi := &file_wire_proto_msgTypes[15]
+	mi := &file_wire_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1635,7 +1735,7 @@ func (x *GroupView) String() string {
 func (*GroupView) ProtoMessage() {}
 
 func (x *GroupView) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[15]
+	mi := &file_wire_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1648,7 +1748,7 @@ func (x *GroupView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupView.ProtoReflect.Descriptor instead.
 func (*GroupView) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{15}
+	return file_wire_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GroupView) GetWatch() string {
@@ -1744,7 +1844,7 @@ type GroupOrder struct {
 
 func (x *GroupOrder) Reset() {
 	*x = GroupOrder{}
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1856,7 @@ func (x *GroupOrder) String() string {
 func (*GroupOrder) ProtoMessage() {}
 
 func (x *GroupOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[16]
+	mi := &file_wire_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1869,7 @@ func (x *GroupOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOrder.ProtoReflect.Descriptor instead.
 func (*GroupOrder) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{16}
+	return file_wire_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GroupOrder) GetUsers() []string {
@@ -1799,7 +1899,7 @@ type GroupMember struct {
 
 func (x *GroupMember) Reset() {
 	*x = GroupMember{}
-	mi := &file_wire_proto_msgTypes[17]
+	mi := &file_wire_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1811,7 +1911,7 @@ func (x *GroupMember) String() string {
 func (*GroupMember) ProtoMessage() {}
 
 func (x *GroupMember) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[17]
+	mi := &file_wire_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +1924,7 @@ func (x *GroupMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMember.ProtoReflect.Descriptor instead.
 func (*GroupMember) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{17}
+	return file_wire_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GroupMember) GetPresence() *PresenceItem {
@@ -1922,7 +2022,7 @@ type RoomView struct {
 
 func (x *RoomView) Reset() {
 	*x = RoomView{}
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2034,7 @@ func (x *RoomView) String() string {
 func (*RoomView) ProtoMessage() {}
 
 func (x *RoomView) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2047,7 @@ func (x *RoomView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomView.ProtoReflect.Descriptor instead.
 func (*RoomView) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{18}
+	return file_wire_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RoomView) GetRoom() string {
@@ -2022,7 +2122,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2134,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2047,7 +2147,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{19}
+	return file_wire_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Pong) GetPingAfterMs() int64 {
@@ -2067,7 +2167,7 @@ type Changed struct {
 
 func (x *Changed) Reset() {
 	*x = Changed{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2179,7 @@ func (x *Changed) String() string {
 func (*Changed) ProtoMessage() {}
 
 func (x *Changed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2192,7 @@ func (x *Changed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changed.ProtoReflect.Descriptor instead.
 func (*Changed) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Changed) GetKinds() []string {
@@ -2115,7 +2215,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2127,7 +2227,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2140,7 +2240,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{21}
+	return file_wire_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Notice) GetCode() string {
@@ -2195,7 +2295,7 @@ const file_wire_proto_rawDesc = "" +
 	"leave_room\x18\f \x01(\v2\x16.rollcall.v1.LeaveRoomH\x00R\tleaveRoom\x12\x17\n" +
 	"\asent_at\x18\n" +
 	" \x01(\x04R\x06sentAtB\a\n" +
-	"\x05frame\"\x80\x02\n" +
+	"\x05frame\"\xa1\x03\n" +
 	"\x05Hello\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
@@ -2205,7 +2305,17 @@ const file_wire_proto_rawDesc = "" +
 	"\tlazy_acks\x18\x06 \x01(\bR\blazyAcks\x12#\n" +
 	"\runstored_list\x18\a \x01(\bR\funstoredList\x12\x18\n" +
 	"\amovable\x18\b \x01(\bR\amovable\x12%\n" +
-	"\x0echange_notices\x18\t \x01(\bR\rchangeNotices\"\xfc\x04\n" +
+	"\x0echange_notices\x18\t \x01(\bR\rchangeNotices\x12\"\n" +
+	"\favailability\x18\n" +
+	" \x01(\tR\favailability\x12\x1a\n" +
+	"\bactivity\x18\v \x01(\tR\bactivity\x12\x1c\n" +
+	"\aidle_ms\x18\f \x01(\x03H\x00R\x06idleMs\x88\x01\x01\x125\n" +
+	"\n" +
+	"watch_list\x18\r \x01(\v2\x16.rollcall.v1.WatchListR\twatchListB\n" +
+	"\n" +
+	"\b_idle_ms\"!\n" +
+	"\tWatchList\x12\x14\n" +
+	"\x05users\x18\x01 \x03(\tR\x05users\"\xfc\x04\n" +
 	"\rSourcePublish\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
@@ -2230,19 +2340,22 @@ const file_wire_proto_rawDesc = "" +
 	"\tfirst_day\x18\xc8\x01 \x01(\tR\bfirstDay\x12\x1a\n" +
 	"\blast_day\x18\xc9\x01 \x01(\tR\alastDayB\n" +
 	"\n" +
-	"\b_idle_ms\"R\n" +
+	"\b_idle_ms\"\x89\x01\n" +
 	"\fWatchRequest\x12\x10\n" +
 	"\x03add\x18\x01 \x03(\tR\x03add\x12\x16\n" +
 	"\x06remove\x18\x02 \x03(\tR\x06remove\x12\x18\n" +
-	"\areplace\x18\x03 \x01(\bR\areplace\"\x17\n" +
+	"\areplace\x18\x03 \x01(\bR\areplace\x125\n" +
+	"\n" +
+	"watch_list\x18\x04 \x01(\v2\x16.rollcall.v1.WatchListR\twatchList\"\x17\n" +
 	"\x03Ack\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\".\n" +
 	"\x04Ping\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x14\n" +
-	"\x05quiet\x18\x02 \x01(\bR\x05quiet\":\n" +
+	"\x05quiet\x18\x02 \x01(\bR\x05quiet\"_\n" +
 	"\bActivity\x12\x16\n" +
 	"\x06active\x18\x01 \x01(\bR\x06active\x12\x16\n" +
-	"\x06asleep\x18\x02 \x01(\bR\x06asleep\"$\n" +
+	"\x06asleep\x18\x02 \x01(\bR\x06asleep\x12#\n" +
+	"\rbackground_ms\x18\x03 \x01(\x03R\fbackgroundMs\"$\n" +
 	"\fTokenRefresh\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\"\x05\n" +
 	"\x03Bye\"\xd7\x03\n" +
@@ -2259,7 +2372,7 @@ const file_wire_proto_rawDesc = "" +
 	"\achanged\x18\n" +
 	" \x01(\v2\x14.rollcall.v1.ChangedH\x00R\achanged\x12\x12\n" +
 	"\x04time\x18\b \x01(\x04R\x04timeB\a\n" +
-	"\x05frame\"\xa2\x03\n" +
+	"\x05frame\"\xbc\x03\n" +
 	"\aWelcome\x12\x1a\n" +
 	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x18\n" +
 	"\asession\x18\x02 \x01(\tR\asession\x12\x10\n" +
@@ -2276,7 +2389,8 @@ const file_wire_proto_rawDesc = "" +
 	"\runstored_list\x18\v \x01(\bR\funstoredList\x12\"\n" +
 	"\rping_after_ms\x18\f \x01(\x03R\vpingAfterMs\x12+\n" +
 	"\x12idle_ping_after_ms\x18\r \x01(\x03R\x0fidlePingAfterMs\x12\x1b\n" +
-	"\tmax_rooms\x18\x0e \x01(\rR\bmaxRooms\"\xf6\x01\n" +
+	"\tmax_rooms\x18\x0e \x01(\rR\bmaxRooms\x12\x18\n" +
+	"\apresent\x18\x0f \x01(\bR\apresent\"\xf6\x01\n" +
 	"\x04Done\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x06R\aversion\x12\x18\n" +
 	"\arefused\x18\x02 \x03(\tR\arefused\x12\x1a\n" +
@@ -2391,86 +2505,89 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),   // 0: rollcall.v1.ClientFrame
 	(*Hello)(nil),         // 1: rollcall.v1.Hello
-	(*SourcePublish)(nil), // 2: rollcall.v1.SourcePublish
-	(*WatchRequest)(nil),  // 3: rollcall.v1.WatchRequest
-	(*Ack)(nil),           // 4: rollcall.v1.Ack
-	(*Ping)(nil),          // 5: rollcall.v1.Ping
-	(*Activity)(nil),      // 6: rollcall.v1.Activity
-	(*TokenRefresh)(nil),  // 7: rollcall.v1.TokenRefresh
-	(*Bye)(nil),           // 8: rollcall.v1.Bye
-	(*ServerFrame)(nil),   // 9: rollcall.v1.ServerFrame
-	(*Welcome)(nil),       // 10: rollcall.v1.Welcome
-	(*Done)(nil),          // 11: rollcall.v1.Done
-	(*Failure)(nil),       // 12: rollcall.v1.Failure
-	(*Batch)(nil),         // 13: rollcall.v1.Batch
-	(*PresenceItem)(nil),  // 14: rollcall.v1.PresenceItem
-	(*GroupView)(nil),     // 15: rollcall.v1.GroupView
-	(*GroupOrder)(nil),    // 16: rollcall.v1.GroupOrder
-	(*GroupMember)(nil),   // 17: rollcall.v1.GroupMember
-	(*RoomView)(nil),      // 18: rollcall.v1.RoomView
-	(*Pong)(nil),          // 19: rollcall.v1.Pong
-	(*Changed)(nil),       // 20: rollcall.v1.Changed
-	(*Notice)(nil),        // 21: rollcall.v1.Notice
-	nil,                   // 22: rollcall.v1.Done.IdsEntry
-	nil,                   // 23: rollcall.v1.GroupView.CountsEntry
-	nil,                   // 24: rollcall.v1.GroupView.LocationsEntry
-	nil,                   // 25: rollcall.v1.GroupView.OnLeaveEntry
-	(*WatchGroup)(nil),    // 26: rollcall.v1.WatchGroup
-	(*UnwatchGroup)(nil),  // 27: rollcall.v1.UnwatchGroup
-	(*EnterRoom)(nil),     // 28: rollcall.v1.EnterRoom
-	(*LeaveRoom)(nil),     // 29: rollcall.v1.LeaveRoom
-	(*Note)(nil),          // 30: rollcall.v1.Note
-	(*Calendar)(nil),      // 31: rollcall.v1.Calendar
-	(*Call)(nil),          // 32: rollcall.v1.Call
-	(*RoomMember)(nil),    // 33: rollcall.v1.RoomMember
+	(*WatchList)(nil),     // 2: rollcall.v1.WatchList
+	(*SourcePublish)(nil), // 3: rollcall.v1.SourcePublish
+	(*WatchRequest)(nil),  // 4: rollcall.v1.WatchRequest
+	(*Ack)(nil),           // 5: rollcall.v1.Ack
+	(*Ping)(nil),          // 6: rollcall.v1.Ping
+	(*Activity)(nil),      // 7: rollcall.v1.Activity
+	(*TokenRefresh)(nil),  // 8: rollcall.v1.TokenRefresh
+	(*Bye)(nil),           // 9: rollcall.v1.Bye
+	(*ServerFrame)(nil),   // 10: rollcall.v1.ServerFrame
+	(*Welcome)(nil),       // 11: rollcall.v1.Welcome
+	(*Done)(nil),          // 12: rollcall.v1.Done
+	(*Failure)(nil),       // 13: rollcall.v1.Failure
+	(*Batch)(nil),         // 14: rollcall.v1.Batch
+	(*PresenceItem)(nil),  // 15: rollcall.v1.PresenceItem
+	(*GroupView)(nil),     // 16: rollcall.v1.GroupView
+	(*GroupOrder)(nil),    // 17: rollcall.v1.GroupOrder
+	(*GroupMember)(nil),   // 18: rollcall.v1.GroupMember
+	(*RoomView)(nil),      // 19: rollcall.v1.RoomView
+	(*Pong)(nil),          // 20: rollcall.v1.Pong
+	(*Changed)(nil),       // 21: rollcall.v1.Changed
+	(*Notice)(nil),        // 22: rollcall.v1.Notice
+	nil,                   // 23: rollcall.v1.Done.IdsEntry
+	nil,                   // 24: rollcall.v1.GroupView.CountsEntry
+	nil,                   // 25: rollcall.v1.GroupView.LocationsEntry
+	nil,                   // 26: rollcall.v1.GroupView.OnLeaveEntry
+	(*WatchGroup)(nil),    // 27: rollcall.v1.WatchGroup
+	(*UnwatchGroup)(nil),  // 28: rollcall.v1.UnwatchGroup
+	(*EnterRoom)(nil),     // 29: rollcall.v1.EnterRoom
+	(*LeaveRoom)(nil),     // 30: rollcall.v1.LeaveRoom
+	(*Note)(nil),          // 31: rollcall.v1.Note
+	(*Calendar)(nil),      // 32: rollcall.v1.Calendar
+	(*Call)(nil),          // 33: rollcall.v1.Call
+	(*RoomMember)(nil),    // 34: rollcall.v1.RoomMember
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: rollcall.v1.ClientFrame.hello:type_name -> rollcall.v1.Hello
-	2,  // 1: rollcall.v1.ClientFrame.publish:type_name -> rollcall.v1.SourcePublish
-	3,  // 2: rollcall.v1.ClientFrame.watch:type_name -> rollcall.v1.WatchRequest
-	4,  // 3: rollcall.v1.ClientFrame.ack:type_name -> rollcall.v1.Ack
-	5,  // 4: rollcall.v1.ClientFrame.ping:type_name -> rollcall.v1.Ping
-	6,  // 5: rollcall.v1.ClientFrame.activity:type_name -> rollcall.v1.Activity
-	7,  // 6: rollcall.v1.ClientFrame.token:type_name -> rollcall.v1.TokenRefresh
-	8,  // 7: rollcall.v1.ClientFrame.bye:type_name -> rollcall.v1.Bye
-	26, // 8: rollcall.v1.ClientFrame.watch_group:type_name -> rollcall.v1.WatchGroup
-	27, // 9: rollcall.v1.ClientFrame.unwatch_group:type_name -> rollcall.v1.UnwatchGroup
-	28, // 10: rollcall.v1.ClientFrame.enter_room:type_name -> rollcall.v1.EnterRoom
-	29, // 11: rollcall.v1.ClientFrame.leave_room:type_name -> rollcall.v1.LeaveRoom
-	30, // 12: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
-	31, // 13: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
-	32, // 14: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
-	10, // 15: rollcall.v1.ServerFrame.welcome:type_name -> rollcall.v1.Welcome
-	11, // 16: rollcall.v1.ServerFrame.done:type_name -> rollcall.v1.Done
-	12, // 17: rollcall.v1.ServerFrame.error:type_name -> rollcall.v1.Failure
-	13, // 18: rollcall.v1.ServerFrame.batch:type_name -> rollcall.v1.Batch
-	19, // 19: rollcall.v1.ServerFrame.pong:type_name -> rollcall.v1.Pong
-	21, // 20: rollcall.v1.ServerFrame.notice:type_name -> rollcall.v1.Notice
-	15, // 21: rollcall.v1.ServerFrame.group:type_name -> rollcall.v1.GroupView
-	18, // 22: rollcall.v1.ServerFrame.room:type_name -> rollcall.v1.RoomView
-	20, // 23: rollcall.v1.ServerFrame.changed:type_name -> rollcall.v1.Changed
-	22, // 24: rollcall.v1.Done.ids:type_name -> rollcall.v1.Done.IdsEntry
-	14, // 25: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
-	30, // 26: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
-	12, // 27: rollcall.v1.GroupView.error:type_name -> rollcall.v1.Failure
-	23, // 28: rollcall.v1.GroupView.counts:type_name -> rollcall.v1.GroupView.CountsEntry
-	24, // 29: rollcall.v1.GroupView.locations:type_name -> rollcall.v1.GroupView.LocationsEntry
-	16, // 30: rollcall.v1.GroupView.order:type_name -> rollcall.v1.GroupOrder
-	17, // 31: rollcall.v1.GroupView.members:type_name -> rollcall.v1.GroupMember
-	25, // 32: rollcall.v1.GroupView.on_leave:type_name -> rollcall.v1.GroupView.OnLeaveEntry
-	14, // 33: rollcall.v1.GroupMember.presence:type_name -> rollcall.v1.PresenceItem
-	12, // 34: rollcall.v1.RoomView.error:type_name -> rollcall.v1.Failure
-	33, // 35: rollcall.v1.RoomView.members:type_name -> rollcall.v1.RoomMember
-	33, // 36: rollcall.v1.RoomView.typing:type_name -> rollcall.v1.RoomMember
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	3,  // 1: rollcall.v1.ClientFrame.publish:type_name -> rollcall.v1.SourcePublish
+	4,  // 2: rollcall.v1.ClientFrame.watch:type_name -> rollcall.v1.WatchRequest
+	5,  // 3: rollcall.v1.ClientFrame.ack:type_name -> rollcall.v1.Ack
+	6,  // 4: rollcall.v1.ClientFrame.ping:type_name -> rollcall.v1.Ping
+	7,  // 5: rollcall.v1.ClientFrame.activity:type_name -> rollcall.v1.Activity
+	8,  // 6: rollcall.v1.ClientFrame.token:type_name -> rollcall.v1.TokenRefresh
+	9,  // 7: rollcall.v1.ClientFrame.bye:type_name -> rollcall.v1.Bye
+	27, // 8: rollcall.v1.ClientFrame.watch_group:type_name -> rollcall.v1.WatchGroup
+	28, // 9: rollcall.v1.ClientFrame.unwatch_group:type_name -> rollcall.v1.UnwatchGroup
+	29, // 10: rollcall.v1.ClientFrame.enter_room:type_name -> rollcall.v1.EnterRoom
+	30, // 11: rollcall.v1.ClientFrame.leave_room:type_name -> rollcall.v1.LeaveRoom
+	2,  // 12: rollcall.v1.Hello.watch_list:type_name -> rollcall.v1.WatchList
+	31, // 13: rollcall.v1.SourcePublish.note:type_name -> rollcall.v1.Note
+	32, // 14: rollcall.v1.SourcePublish.calendar:type_name -> rollcall.v1.Calendar
+	33, // 15: rollcall.v1.SourcePublish.call:type_name -> rollcall.v1.Call
+	2,  // 16: rollcall.v1.WatchRequest.watch_list:type_name -> rollcall.v1.WatchList
+	11, // 17: rollcall.v1.ServerFrame.welcome:type_name -> rollcall.v1.Welcome
+	12, // 18: rollcall.v1.ServerFrame.done:type_name -> rollcall.v1.Done
+	13, // 19: rollcall.v1.ServerFrame.error:type_name -> rollcall.v1.Failure
+	14, // 20: rollcall.v1.ServerFrame.batch:type_name -> rollcall.v1.Batch
+	20, // 21: rollcall.v1.ServerFrame.pong:type_name -> rollcall.v1.Pong
+	22, // 22: rollcall.v1.ServerFrame.notice:type_name -> rollcall.v1.Notice
+	16, // 23: rollcall.v1.ServerFrame.group:type_name -> rollcall.v1.GroupView
+	19, // 24: rollcall.v1.ServerFrame.room:type_name -> rollcall.v1.RoomView
+	21, // 25: rollcall.v1.ServerFrame.changed:type_name -> rollcall.v1.Changed
+	23, // 26: rollcall.v1.Done.ids:type_name -> rollcall.v1.Done.IdsEntry
+	15, // 27: rollcall.v1.Batch.items:type_name -> rollcall.v1.PresenceItem
+	31, // 28: rollcall.v1.PresenceItem.note:type_name -> rollcall.v1.Note
+	13, // 29: rollcall.v1.GroupView.error:type_name -> rollcall.v1.Failure
+	24, // 30: rollcall.v1.GroupView.counts:type_name -> rollcall.v1.GroupView.CountsEntry
+	25, // 31: rollcall.v1.GroupView.locations:type_name -> rollcall.v1.GroupView.LocationsEntry
+	17, // 32: rollcall.v1.GroupView.order:type_name -> rollcall.v1.GroupOrder
+	18, // 33: rollcall.v1.GroupView.members:type_name -> rollcall.v1.GroupMember
+	26, // 34: rollcall.v1.GroupView.on_leave:type_name -> rollcall.v1.GroupView.OnLeaveEntry
+	15, // 35: rollcall.v1.GroupMember.presence:type_name -> rollcall.v1.PresenceItem
+	13, // 36: rollcall.v1.RoomView.error:type_name -> rollcall.v1.Failure
+	34, // 37: rollcall.v1.RoomView.members:type_name -> rollcall.v1.RoomMember
+	34, // 38: rollcall.v1.RoomView.typing:type_name -> rollcall.v1.RoomMember
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -2495,8 +2612,9 @@ func file_wire_proto_init() {
 		(*ClientFrame_EnterRoom)(nil),
 		(*ClientFrame_LeaveRoom)(nil),
 	}
-	file_wire_proto_msgTypes[2].OneofWrappers = []any{}
-	file_wire_proto_msgTypes[9].OneofWrappers = []any{
+	file_wire_proto_msgTypes[1].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[3].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[10].OneofWrappers = []any{
 		(*ServerFrame_Welcome)(nil),
 		(*ServerFrame_Done)(nil),
 		(*ServerFrame_Error)(nil),
@@ -2513,7 +2631,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

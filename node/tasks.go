@@ -160,10 +160,11 @@ func (n *Node) revokePersonalKeys() {
 	}
 }
 
-// EndRevoked closes the connections and subscriptions whose token the verifier now counts as revoked.
+// EndRevoked ends the connections, subscriptions and devices in the background whose token now counts as revoked.
 func (n *Node) EndRevoked() {
 	n.native.EndRevoked(n.native.Connections())
 	n.webhooks.EndRevoked()
+	n.actors.EndRevoked()
 }
 
 // nextRevocation returns the time until the next revocation takes effect; ok is false if none is pending. The wait is

@@ -107,6 +107,9 @@ type Session struct {
 	Statement Statement // decides how long a leased session counts; only a node sets it
 }
 
+// InBackground reports whether s is what a device has left in place of its connection. Such a session ends at its expiry.
+func (s Session) InBackground() bool { return !s.App && !s.Leased }
+
 // Mirrors reports whether s is an application's, with a pair that only [CheckAppSource] allows.
 func (s Session) Mirrors() bool {
 	return s.App && byAppSource.allows(s.Activity).has(s.Availability) && !byApp.allows(s.Activity).has(s.Availability)

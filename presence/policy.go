@@ -38,6 +38,7 @@ const (
 	MaxFederation = 1000 // the maximum number of tenants in Policy.List
 	MaxOrg        = 64   // the maximum length of Policy.Org, in bytes
 	MaxHistory    = 7 * day
+	MaxBackground = day // also the default of Policy.Background
 )
 
 // DefaultHistory is the default for how long the causes of changes are kept.
@@ -79,6 +80,7 @@ type Policy struct {
 	ChangeInterval time.Duration // minimum time between two announced changes of a user
 	Quotas         Quotas
 	History        time.Duration // how long the causes of changes are kept; 0 keeps none
+	Background     time.Duration // the longest time for which a device in the background is Away
 }
 
 // DefaultPolicy returns the policy of a new tenant, which no other tenant sees.
@@ -86,6 +88,7 @@ func DefaultPolicy(t TenantID) Policy {
 	return Policy{
 		Tenant: t, Federation: Unchosen, Rules: DefaultRules,
 		Grace: 15 * time.Second, ChangeInterval: 2 * time.Second, Quotas: DefaultQuotas, History: DefaultHistory,
+		Background: MaxBackground,
 	}
 }
 
@@ -109,6 +112,7 @@ func (p *Policy) Check() error {
 		{"grace", p.Grace, 5 * time.Second, 2 * time.Minute},
 		{"change interval", p.ChangeInterval, 0, time.Minute},
 		{"history", p.History, 0, MaxHistory},
+		{"background", p.Background, 0, MaxBackground},
 	}
 	for _, t := range times {
 		if t.d < t.min || t.d > t.max {

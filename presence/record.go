@@ -286,11 +286,12 @@ const (
 // Application returns the hash of a client id, which identifies the application in a [Session] or [Call].
 func Application(id string) uint32 { return crc32.ChecksumIEEE([]byte(id)) }
 
-// applicationOf returns the application that owns an app session or a call. It reports false for other values.
+// applicationOf returns the application that owns an app session or a call. The devices in the background count as the
+// application 0. It reports false for other values.
 func applicationOf(v Value) (application uint32, ok bool) {
 	switch v := v.(type) {
 	case Session:
-		return v.Application, v.App
+		return v.Application, !v.Leased
 	case Call:
 		return v.Application, true
 	}

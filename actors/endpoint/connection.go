@@ -30,6 +30,8 @@ type connection struct {
 	attachedAt  int64         // when the latest connection was attached, in unix ms
 	openedAt    int64         // Attach.Opened of the latest connection, in unix ms; it orders a device's connections
 
+	names map[presence.UserID]string // by which the last connection has watched users; nil while it is open
+
 	lostAt      time.Time // when the last connection ended; zero while connected
 	checkAt     time.Time // when the next heartbeat check is due
 	sleptAt     time.Time // when the device reported that it sleeps; zero while it is awake
@@ -65,6 +67,7 @@ func (e *endpoint) onAttach(m *attach) {
 	}
 	now := e.gw.Now()
 	if e.client.conn != nil {
+		e.client.keepNames()
 		e.client.conn.Close(CloseSuperseded)
 	} else {
 		e.gw.Metrics.Connected.Inc()
@@ -77,6 +80,7 @@ func (e *endpoint) onAttach(m *attach) {
 	e.client.attention = alwaysLooking
 	e.client.pongOwed = false
 	e.session.quietStored = false
+	e.session.lost = false
 	e.client.checkAt = e.gw.onBeat(now.Add(e.client.firstBeat()))
 	if e.session.sleepEnd, e.session.provingAt = 0, 0; !e.client.sleptAt.IsZero() {
 		e.session.continueSleep(e.session.word().Until)
@@ -88,6 +92,7 @@ func (e *endpoint) onAttach(m *attach) {
 	if !resumed {
 		e.begin()
 		e.noteOrigin(m)
+		e.client.names = nil
 	}
 	e.followPolicy()
 	if e.setGrant(m.Grant); !resumed {
@@ -99,13 +104,26 @@ func (e *endpoint) onAttach(m *attach) {
 	e.reportHiding()
 	e.client.conn.Welcome(Attached{
 		Address: e.address(), Session: e.sessionID(), Resumed: resumed, Watching: e.watches.count(),
-		LazyAcks: m.LazyAcks, UnstoredList: e.watches.unstored,
+		LazyAcks: m.LazyAcks, UnstoredList: e.watches.unstored, Names: e.client.names,
 	})
+	e.client.names = nil
 	e.client.unwritten = true
 	m.done <- attachResult{link: &Link{endpoint: e, epoch: e.client.epoch}}
 	if resumed {
 		e.onAck(ack{e.client.epoch, m.Ack})
 		e.sendAgain(e.queue.Replay(now))
+	}
+	if resumed && e.session.last.inBackground() {
+		e.session.noteLoss()
+	}
+}
+
+// keepNames remembers the names of a connection that ends.
+func (c *connection) keepNames() {
+	if conn, ok := c.conn.(interface {
+		Names() map[presence.UserID]string
+	}); ok {
+		c.names = conn.Names()
 	}
 }
 
@@ -152,6 +170,7 @@ func (c *connection) onDetach(m detach) {
 		return
 	}
 	c.keepProof(e.gw.Now())
+	c.keepNames()
 	c.conn, c.lastSilence = nil, e.gw.Now().Sub(c.conn.LastHeard())
 	e.connected.Store(false)
 	c.lostAt, c.lostBy = e.gw.Now(), m.cause

@@ -79,11 +79,12 @@ type (
 		withoutList bool // the request did not ask for the list
 	}
 	publishAnswer struct {
-		epoch  uint32
-		id     uint64
-		touch  bool // the publish only reported user activity
-		answer *messages.Published
-		err    error
+		epoch      uint32
+		id         uint64
+		touch      bool // the publish only reported user activity
+		background bool // it moved the device to the background
+		answer     *messages.Published
+		err        error
 	}
 	endpointTick struct{}
 

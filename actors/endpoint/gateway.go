@@ -171,6 +171,7 @@ type Attached struct {
 	LazyAcks bool
 
 	UnstoredList bool
+	Names        map[presence.UserID]string // by which the resumed session has watched users; must not be changed
 }
 
 // Attach connects a client to its endpoint, creating the endpoint if necessary.

@@ -62,6 +62,7 @@ func (c *connection) check(now time.Time) {
 		// The client pings by itself.
 		c.checkAt = e.gw.onBeat(heard.Add(longest))
 	}
+	e.session.tellLoss()
 	e.watches.renewIfDue(now)
 }
 

@@ -17,6 +17,7 @@ import (
 //
 // A Conn may have further methods. RoundTrip(done func()) calls done, in any goroutine, once the client has shown that it
 // has not left the connection. OneWay() marks a connection whose client cannot ping, and is therefore always pinged.
+// Names() map[presence.UserID]string returns the names that the client has used, which a resumed stream gets in Attached.
 // Proof(now time.Time) time.Time returns the last sign of life that no partition can have held up, or the zero time.
 type Conn interface {
 	// Welcome queues the answer to the hello. It is called once, before any other method of this interface.
@@ -48,11 +49,13 @@ const (
 	CloseGoingAway                         // the node is shutting down
 	CloseProtocol                          // the client acknowledged a batch that was never sent
 	CloseEnded                             // the client signed out
+	CloseBackground                        // the device has gone to the background
 )
 
 // endings has the cause of a device's end for the close reasons after which its grace begins.
 var endings = map[CloseReason]online.Cause{
 	CloseSlow: online.Slow, CloseSilent: online.Silent, CloseGoingAway: online.NodeShutdown, CloseProtocol: online.Refused,
+	CloseBackground: online.Asleep,
 }
 
 // Answer is the result of a client's request.

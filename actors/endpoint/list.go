@@ -102,6 +102,9 @@ func (ws *endpointWatches) onList(m listAnswer) {
 		e.session.continueSleep(m.answer.AsleepUntil)
 		e.session.inherit()
 	}
+	if m.watch == nil && m.answer.SessionLost && m.session == e.resumeToken {
+		e.session.noteLoss()
+	}
 	if !m.withoutList && !ws.unstored {
 		ws.adopt(targets, m.watch == nil)
 	}

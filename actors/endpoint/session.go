@@ -20,6 +20,7 @@ type deviceSession struct {
 	endpoint    *endpoint
 	alive       bool              // the device has published a session, or has inherited one
 	returning   bool              // the client has reconnected and has not reported user activity since
+	lost        bool              // see noteLoss
 	quietStored bool              // the owner has stored that this connection's client is quiet
 	failures    uint8             // how often in a row a statement has failed
 	lead        atomic.Int32      // how far the cluster's clock was ahead when the statement was made, in ms
@@ -77,7 +78,8 @@ func (d *deviceSession) onPublish(m *publish) {
 			d.complete(x, s)
 		}
 		p.session = d.remember(*x, m.write)
-		if e.client.wake(e.gw.Now()); e.client.conn == nil || e.client.silent() {
+		d.lost = false
+		if e.client.wake(e.gw.Now()); d.alive && (e.client.conn == nil || e.client.silent()) {
 			d.keptUntil = x.Expires
 		}
 		d.revise()
@@ -135,6 +137,15 @@ func (o *publishedSession) version() presence.Version {
 	return max(o.sent, o.stamp.Version)
 }
 
+// inBackground reports whether the change moves the device to the background. o may be nil.
+func (o *publishedSession) inBackground() bool {
+	if o == nil {
+		return false
+	}
+	s, isSession := o.Value.(presence.Session)
+	return isSession && s.InBackground()
+}
+
 // sameState reports whether s has the same availability and activity as the published session.
 func (o *publishedSession) sameState(s presence.Session) bool {
 	v, ok := o.Value.(presence.Session)
@@ -148,7 +159,7 @@ func (d *deviceSession) remember(m presence.Mutation, w order.Write) *publishedS
 		return nil
 	}
 	d.last = &publishedSession{Mutation: m, sent: w.Stamp.Version, previous: d.last, wasAlive: d.alive}
-	d.alive = m.Op == presence.Put
+	d.alive = m.Op == presence.Put && !d.last.inBackground()
 	return d.last
 }
 
@@ -180,9 +191,9 @@ func (d *deviceSession) onActivity(m activity) {
 }
 
 func (d *deviceSession) publish(epoch uint32, id uint64, w order.Write, p devicePublish) {
-	touch := p.onlyTouches()
+	touch, background := p.onlyTouches(), p.session.inBackground()
 	d.send(w, p, d.endpoint.client.stillWaits(), func(a *messages.Published, err error) {
-		d.endpoint.mailbox.PostOwn(publishAnswer{epoch, id, touch, a, err})
+		d.endpoint.mailbox.PostOwn(publishAnswer{epoch, id, touch, background, a, err})
 	})
 }
 
@@ -198,11 +209,36 @@ func (d *deviceSession) onPublishAnswer(m publishAnswer) {
 	if err == nil {
 		err = m.answer.GetError().Err()
 	}
-	if m.id == 0 && (err == nil || m.epoch == 0 || m.touch && !errors.Is(err, messages.ErrNoSession)) {
-		return
+	unanswered := m.id == 0 && (err == nil || m.epoch == 0 || m.touch && !errors.Is(err, messages.ErrNoSession))
+	if !unanswered {
+		e.client.conn.Answer(m.id, Answer{Err: err, Version: m.answer.GetVersion(), Copies: int(m.answer.GetCopies())})
+		e.client.unwritten = true
 	}
-	e.client.conn.Answer(m.id, Answer{Err: err, Version: m.answer.GetVersion(), Copies: int(m.answer.GetCopies())})
-	e.client.unwritten = true
+	if m.background && err == nil {
+		// On this connection the device would look as if it were in use, and stay Away.
+		e.client.conn.Flush()
+		e.client.disconnect(CloseBackground)
+	}
+}
+
+// noteLoss is called if the owner has had a session of this endpoint, and has none for this connection. A returning client gets
+// a moment to publish.
+func (d *deviceSession) noteLoss() {
+	c := &d.endpoint.client
+	d.lost = d.returning && !d.alive
+	if due := d.endpoint.gw.Now().Add(online.AnswerTime); d.lost && due.Before(c.checkAt) {
+		c.checkAt = due
+	}
+}
+
+// tellLoss tells a client that has returned without publishing that its device is not shown.
+func (d *deviceSession) tellLoss() {
+	c := &d.endpoint.client
+	if d.lost && !d.alive && c.sleptAt.IsZero() {
+		c.conn.Answer(0, Answer{Err: messages.ErrNoSession})
+		c.unwritten = true
+	}
+	d.lost = false
 }
 
 // prove asks the client whether it is still there, so that its session can be published again. Recent input does not

@@ -22,6 +22,7 @@ import (
 	"rollcall/persistence/table"
 	"rollcall/persistence/table/policy"
 	"rollcall/persistence/table/records"
+	"rollcall/persistence/table/revocation"
 	"rollcall/presence"
 )
 
@@ -45,20 +46,21 @@ const ControlTime = 5 * time.Second
 
 // Env is one node's set of shared services. Its fields do not change once the node has started.
 type Env struct {
-	Node     *cluster.Node
-	Seed     uint64 // this node's number in write stamps, which breaks ties between writes with the same time
-	Log      *slog.Logger
-	Wheel    *wheel.Wheel
-	Now      func() time.Time
-	Latest   func(now time.Time) time.Time // returns the time of the member whose clock is furthest ahead
-	Tracer   *tracing.Tracer
-	Panics   *logging.Panics
-	Tables   *table.Table
-	Policies *policy.Policies
-	Past     *records.Past
-	Restores *records.Restores
-	Stalls   Stalls
-	Metrics  Metrics
+	Node        *cluster.Node
+	Seed        uint64 // this node's number in write stamps, which breaks ties between writes with the same time
+	Log         *slog.Logger
+	Wheel       *wheel.Wheel
+	Now         func() time.Time
+	Latest      func(now time.Time) time.Time // returns the time of the member whose clock is furthest ahead
+	Tracer      *tracing.Tracer
+	Panics      *logging.Panics
+	Tables      *table.Table
+	Policies    *policy.Policies
+	Past        *records.Past
+	Restores    *records.Restores
+	Revocations *revocation.Revocations
+	Stalls      Stalls
+	Metrics     Metrics
 
 	directories atomic.Pointer[func(presence.TenantID) *directory.Snapshot]
 }

@@ -25,7 +25,8 @@ const (
 	Ended
 	// SignedOut means that a write has removed the session.
 	SignedOut
-	// Unattached means that the session belongs to no connection, as an application's. It expires by itself.
+	// Unattached means that the session belongs to no connection, as an application's or that of a device in the background.
+	// It expires by itself.
 	Unattached
 )
 

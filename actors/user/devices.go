@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/actors/online"
 	"rollcall/actors/write"
 	"rollcall/cluster/topology"
 	"rollcall/internal/limit"
@@ -145,7 +146,8 @@ type deviceRate struct {
 const maxRateLimited = 32
 
 // admit returns an error if a publish exceeds the tenant's rate limits. Two kinds of publish are not counted: activity
-// reports, which timers already limit, and the end of the device's own session, whose start was counted.
+// reports, which timers already limit, and the end of the device's own session or its move to the background, since its
+// start was counted.
 func (d *devices) admit(ms []presence.Mutation, device string, now time.Time) error {
 	counts := false
 	for i := range ms {
@@ -174,6 +176,10 @@ func (d *devices) free(m *presence.Mutation, device string) bool {
 	case presence.Clear:
 		e, _ := d.record.Get(m.Key)
 		return m.Key == presence.SessionKey(device) && e.Value != nil
+	case presence.Put:
+		e, _ := d.record.Get(m.Key)
+		s, isSession := m.Value.(presence.Session)
+		return isSession && s.InBackground() && online.Decode(e).State.IsOpen()
 	}
 	return false
 }

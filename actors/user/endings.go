@@ -87,8 +87,11 @@ func (s *sessions) handOver(m *messages.Adopt, now time.Time) {
 	}
 }
 
-// asleepUntil returns when the session of a sleeping device ends, or 0 if it does not sleep.
-func (r *record) asleepUntil(endpoint string) int64 {
+// sessionAnswer returns an answer that tells an endpoint of its device's session.
+func (r *record) sessionAnswer(endpoint string) *messages.Subscribed {
 	e, _ := r.Get(presence.SessionKey(endpoint))
-	return online.Decode(e).AsleepUntil()
+	s := online.Decode(e)
+	return &messages.Subscribed{
+		Session: s.State.IsOpen(), AsleepUntil: s.AsleepUntil(), SessionLost: s.State == online.Ended || s.State == online.Unattached,
+	}
 }

@@ -26,14 +26,17 @@ type (
 	}
 )
 
-// choicesMark is the mark of the users who have blocks or favourites. The other bits stand for gateways.
-const choicesMark = 1 << 63
+// The marks of users. The other bits stand for gateways.
+const (
+	choicesMark    = 1 << 63 // the user has blocks or favourites
+	backgroundMark = 1 << 62 // the user has had a device in the background
+)
 
 var markSeed = maphash.MakeSeed()
 
 // gatewayMark returns the mark of the users who have a watcher, a device or a session at a gateway process. Several
 // gateways may share a mark.
-func gatewayMark(name string) uint64 { return 1 << (maphash.String(markSeed, name) % 63) }
+func gatewayMark(name string) uint64 { return 1 << (maphash.String(markSeed, name) % 62) }
 
 func (o *Owner) tell(a mailbox.Audience, msg any) {
 	a.Kind = mailbox.UserKind

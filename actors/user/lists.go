@@ -85,7 +85,7 @@ func (l *watchLists) onRequest(ctx actor.Context, msg any, sender *actor.PID) {
 	if m, ok := msg.(*messages.Subscribe); ok {
 		l.devices.onAttached(m)
 		if m.WithoutList {
-			reply(ctx, sender, &messages.Subscribed{Session: l.record.Has(presence.SessionKey(m.Endpoint)), AsleepUntil: l.record.asleepUntil(m.Endpoint)})
+			reply(ctx, sender, l.record.sessionAnswer(m.Endpoint))
 			return
 		}
 		c = listChange{endpoint: m.Endpoint, req: m, sender: sender}
@@ -146,10 +146,9 @@ func (l *watchLists) changedList(s *listChange, stored presence.Element, old []p
 	if err != nil {
 		return e, err
 	}
-	s.answer = &messages.Subscribed{
-		Targets: messages.FromUsers(targets), Refused: messages.FromUsers(refused), Session: l.record.Has(presence.SessionKey(m.Endpoint)),
-		AsleepUntil: l.record.asleepUntil(m.Endpoint),
-	}
+	s.answer = l.record.sessionAnswer(m.Endpoint)
+	s.answer.Targets = messages.FromUsers(targets)
+	s.answer.Refused = messages.FromUsers(refused)
 	marker, _ := l.record.Get(presence.ErasedKey)
 	switch fresh := stored.Expires-now.UnixMilli() > renewWatch.Milliseconds(); {
 	case m.End && l.devices.movedOn(m.Endpoint, m.Gateway, m.Attached):

@@ -42,6 +42,7 @@ func (u *user) commitConsequences(now time.Time) {
 	u.endClearedPlans(now)
 	u.followRenames(now)
 	u.followZone(now)
+	u.endLockedOutDevices(now)
 	if ended := r.endSurplus(now); len(ended) > 0 { // a merge with another node's data can exceed the limit
 		u.commit(&pendingCommit{elements: ended})
 	}

@@ -351,6 +351,8 @@ func (b *builder) source(in presence.Input, x *presence.Explanation) Source {
 			s.Reason, why = s.Reason+"; in its grace period "+absent.text(), absent.cause
 		} else if session.Leased && !b.connected(e) {
 			s.Reason += "; its connection is lost"
+		} else if session.InBackground() {
+			s.Reason += "; it is in the background until " + b.clock(timeOf(e.Expires))
 		}
 	}
 	s.Ending = why.String()

@@ -57,7 +57,7 @@ func New(f *front.Front, feed *changefeed.Server) *API {
 	a.notices = newChangeNotices(f)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.sockets = &wsconn.Config{
-		MaxMessage: maxTokenMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,
+		MaxMessage: maxListMessage, Subprotocols: []string{protocolJSON, protocolProto}, Origin: a.origin,
 	}
 	a.mux.HandleFunc("GET /v1/stream", a.serveStream)
 	a.mux.HandleFunc("GET /v1/events", a.serveEvents)

@@ -18,6 +18,7 @@ import (
 	"rollcall/gateway/wsconn"
 	"rollcall/internal/clientrules"
 	"rollcall/messages"
+	"rollcall/presence"
 )
 
 // frames pools the buffers in which outgoing frames are encoded. The outbox copies each frame.
@@ -56,11 +57,13 @@ func (s *stream) send(build func(b []byte) []byte) {
 
 // Welcome implements endpoint.Conn.
 func (s *stream) Welcome(a endpoint.Attached) {
+	s.names.inherit(s.lease.identity(), a.Names)
 	s.queue(func(b []byte) []byte {
 		w := newWelcome(s.api.front, s.key, &a, s.names.of(s.key.User))
 		w.WatchRate, w.MaxRooms, w.Unstored = watchRate.Count, room.MaxRooms, a.UnstoredList
 		active, idle := clientrules.PingIntervals(s.api.front.PingAfter, s.api.front.Actors.Policy(s.key.User.Tenant).Grace)
 		w.PingAfterMS, w.IdlePingAfterMS = active.Milliseconds(), idle.Milliseconds()
+		w.Present = s.present
 		s.pings.announce(active)
 		b = s.codec.welcome(b, w)
 		return s.remarks.take(welcomeID).appendTo(b, s.codec.op())
@@ -80,7 +83,13 @@ func (s *stream) SendBatch(seq uint64, updates []*endpoint.Update) {
 	}
 	s.meter.Add(usage.Deliveries, len(updates))
 	s.queue(func(b []byte) []byte { return s.codec.batch(b, seq, s.key.User.Tenant, updates) })
+	if s.acks.isForgotten(seq) {
+		s.Answer(0, endpoint.Answer{Err: errNoAcks})
+	}
 }
+
+// Names is an optional method of endpoint.Conn.
+func (s *stream) Names() map[presence.UserID]string { return s.names.current() }
 
 // Answer implements endpoint.Conn.
 func (s *stream) Answer(id uint64, a endpoint.Answer) {
@@ -93,6 +102,9 @@ func (s *stream) Answer(id uint64, a endpoint.Answer) {
 		s.queue(func(b []byte) []byte { return s.codec.failure(b, id, s.answerTime(), s.refusal(a.Err)) })
 	case id != 0:
 		s.queue(func(b []byte) []byte { return s.codec.done(b, id, s.answerTime(), &a, r) })
+	case a.OfWatch && len(a.Refused) > 0:
+		// No done frame lists them.
+		s.queue(func(b []byte) []byte { return s.codec.failure(b, id, s.answerTime(), errListFull, a.Refused...) })
 	}
 }
 
@@ -111,7 +123,10 @@ var (
 	_    interface{ OneWay() }               = (*events)(nil)
 
 	_ interface{ Proof(time.Time) time.Time } = (*stream)(nil)
-	_ endpoint.QuietConn                      = (*stream)(nil)
+	_ interface {
+		Names() map[presence.UserID]string
+	} = (*stream)(nil)
+	_ endpoint.QuietConn = (*stream)(nil)
 )
 
 // RoundTrip is an optional method of endpoint.Conn.
@@ -177,6 +192,7 @@ var reasons = map[endpoint.CloseReason]struct {
 	endpoint.CloseGoingAway:  {messages.CloseGoingAway, messages.ErrClosing.Code},
 	endpoint.CloseProtocol:   {wsconn.CodePolicy, "acknowledged what was never sent"},
 	endpoint.CloseEnded:      {wsconn.CodeNormal, "bye"},
+	endpoint.CloseBackground: {wsconn.CodeNormal, "background"},
 }
 
 // closeCode returns the WebSocket close code for an error code that ends the connection, such as that of a refused

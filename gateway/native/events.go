@@ -243,7 +243,7 @@ func (e *events) SendBatch(seq uint64, updates []*endpoint.Update) {
 
 // Answer implements endpoint.Conn. An event stream's only requests are those that set its initial watch list.
 func (e *events) Answer(id uint64, a endpoint.Answer) {
-	if e.own != nil {
+	if e.own != nil && !errors.Is(a.Err, messages.ErrNoSession) { // that error is about the device
 		e.own.answered(e, id, a)
 	}
 }

@@ -36,26 +36,28 @@ const (
 
 // frame is a decoded client frame of any type. Only the fields that belong to its Type are used.
 type frame struct {
-	Type     string   `json:"type"`
-	ID       uint64   `json:"id"`
-	Token    string   `json:"token"`
-	Endpoint string   `json:"endpoint"`
-	Device   string   `json:"device"`
-	Session  string   `json:"session"`
-	Ack      uint64   `json:"ack"`
-	LazyAcks bool     `json:"lazyAcks"`
-	Unstored bool     `json:"unstoredList"`
-	Movable  bool     `json:"movable"`
-	Notices  bool     `json:"changeNotices"`
-	Seq      uint64   `json:"seq"`
-	Add      []string `json:"add"`
-	Remove   []string `json:"remove"`
-	Users    []string `json:"users"`
-	Replace  bool     `json:"replace"`
-	Active   *bool    `json:"active"`
-	Asleep   bool     `json:"asleep"`
-	Quiet    bool     `json:"quiet"`
-	SentAt   uint64   `json:"sentAt"`
+	Type         string   `json:"type"`
+	ID           uint64   `json:"id"`
+	Token        string   `json:"token"`
+	Endpoint     string   `json:"endpoint"`
+	Device       string   `json:"device"`
+	Session      string   `json:"session"`
+	Ack          uint64   `json:"ack"`
+	LazyAcks     bool     `json:"lazyAcks"`
+	Unstored     bool     `json:"unstoredList"`
+	Movable      bool     `json:"movable"`
+	Notices      bool     `json:"changeNotices"`
+	WatchList    []string `json:"watchList"`
+	Seq          uint64   `json:"seq"`
+	Add          []string `json:"add"`
+	Remove       []string `json:"remove"`
+	Users        []string `json:"users"`
+	Replace      bool     `json:"replace"`
+	Active       *bool    `json:"active"`
+	Asleep       bool     `json:"asleep"`
+	BackgroundMS int64    `json:"backgroundMs"`
+	Quiet        bool     `json:"quiet"`
+	SentAt       uint64   `json:"sentAt"`
 	front.Source
 	groupFields
 	roomFields
@@ -70,9 +72,12 @@ func (f *frame) Fields() []string {
 	case typePublish:
 		return append(f.Source.Fields(), "type", "id", "sentAt")
 	case typeHello:
-		own = "token endpoint device session ack lazyAcks unstoredList movable changeNotices"
+		own = "token endpoint device session ack lazyAcks unstoredList movable changeNotices availability activity idleMs watchList"
 	case typeWatch:
 		own = "add remove replace"
+		if f.WatchList != nil {
+			own = "watchList"
+		}
 	case typeUnwatch:
 		own = "users"
 	case typeWatchGroup:
@@ -88,11 +93,16 @@ func (f *frame) Fields() []string {
 	case typePing:
 		own = "seq quiet"
 	case typeActivity:
-		own = "active asleep"
+		own = "active asleep backgroundMs"
 	case typeToken:
 		own = "token"
 	}
 	return append(strings.Fields(own), "type", "id", "sentAt")
+}
+
+// reportsUse reports whether an activity frame says that the user is active.
+func (f *frame) reportsUse() bool {
+	return !f.Asleep && f.BackgroundMS == 0 && (f.Active == nil || *f.Active)
 }
 
 // swapped returns an error if the client seems to have used the wrong name for a field. That is the case if the
@@ -115,7 +125,7 @@ func (f *frame) swapped() error {
 		}
 	}
 	switch {
-	case f.Type == typeWatch && f.Add == nil && f.Remove == nil:
+	case f.Type == typeWatch && f.Add == nil && f.Remove == nil && f.WatchList == nil:
 		return f.Lost("add")
 	case f.Type == typeUnwatch && f.Users == nil:
 		return f.Lost("users")
@@ -141,6 +151,7 @@ type welcome struct {
 	// These are only for a WebSocket.
 	MaxRooms        int   `json:"maxRooms,omitempty"`
 	Unstored        bool  `json:"unstoredList,omitempty"`
+	Present         bool  `json:"present,omitempty"`
 	PingAfterMS     int64 `json:"pingAfterMs,omitempty"`
 	IdlePingAfterMS int64 `json:"idlePingAfterMs,omitempty"`
 }
@@ -150,6 +161,20 @@ const maxMessage = 16 << 10
 
 // maxTokenMessage leaves room for the largest token in a hello, token or enterRoom frame.
 const maxTokenMessage = auth.MaxToken + 1<<10
+
+// maxListMessage leaves room for a full watch list.
+const maxListMessage = 64 << 10
+
+// maxSize returns the most bytes that the frame may have.
+func (f *frame) maxSize() int {
+	switch {
+	case (f.Type == typeHello || f.Type == typeWatch) && len(f.WatchList) > 0:
+		return maxListMessage
+	case f.Type == typeHello, f.Type == typeToken, f.Type == typeEnterRoom:
+		return maxTokenMessage
+	}
+	return maxMessage
+}
 
 // notice warns the client that the connection is about to end. URL and DelayMS specify where and when to reconnect. An
 // empty URL means the current address.

@@ -20,15 +20,18 @@ var (
 	watchRate = limit.Rate{Count: 20, Per: time.Second, Burst: 20}
 	// A client may swap all its rooms at once, or enter each twice after a withdrawal. Further frames count against watchRate.
 	roomRate = limit.Rate{Count: room.MaxRooms, Per: 5 * time.Second, Burst: 2 * room.MaxRooms}
+	// A client may report each key and each move of the pointer. Further reports count against frameRate.
+	activityRate = limit.Rate{Count: 200, Per: time.Second, Burst: 1000}
 	// WebSocket pings and pongs. The burst allows for pings that pile up in the socket while the node is paused.
 	controlRate = limit.Rate{Count: 5, Per: time.Second, Burst: 100}
 )
 
 const (
-	maxBadFrames = 3  // this many unreadable frames in a minute end the connection
-	maxOverRate  = 10 // this many rate-limited frames in a minute end the connection
-	helloWithin  = 5 * time.Second
-	expiryNotice = 30 * time.Second
+	maxBadFrames  = 3  // this many unreadable frames in a minute end the connection
+	maxOverRate   = 10 // this many rate-limited frames in a minute end the connection
+	helloWithin   = 5 * time.Second
+	expiryNotice  = 30 * time.Second
+	activityEvery = time.Second // more frequent reports of activity say nothing new
 )
 
 // frameLimits holds the rate limiting state of one connection. Only the connection's reader uses it.
@@ -39,6 +42,8 @@ type frameLimits struct {
 	rooms        limit.Bucket
 	badFrames    violations
 	overRate     violations
+	activities   limit.Bucket
+	activeAt     time.Time // when the last report of activity was passed on; zero if another frame may have undone it
 }
 
 // violations holds the times at which a client broke a rule during the last minute, oldest first.
@@ -76,6 +81,22 @@ func (l *frameLimits) admit(kind string, now time.Time) error {
 		return &wsconn.CloseError{Code: messages.CloseRate, Reason: front.ErrRate.Code}
 	}
 	return front.ErrRate.After(wait)
+}
+
+// repeatsActivity reports whether a frame only repeats a recent report of activity, and can be dropped.
+func (l *frameLimits) repeatsActivity(f *frame, now time.Time) bool {
+	switch {
+	case f.Type != typeActivity && f.Type != typePublish:
+		return false
+	case f.Type == typePublish || f.ID != 0 || !f.reportsUse():
+		l.activeAt = time.Time{}
+		return false
+	case now.Sub(l.activeAt) >= activityEvery:
+		l.activeAt = now
+		return false
+	}
+	withinRate, _ := l.activities.Take(now, activityRate)
+	return withinRate
 }
 
 // admitControl counts a WebSocket ping or pong. These have no error frame, so the first one over the

@@ -36,10 +36,13 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 		f.Device, f.Session, f.Ack = x.Hello.GetDevice(), x.Hello.GetSession(), x.Hello.GetAck()
 		f.LazyAcks, f.Unstored, f.Movable = x.Hello.GetLazyAcks(), x.Hello.GetUnstoredList(), x.Hello.GetMovable()
 		f.Notices = x.Hello.GetChangeNotices()
+		f.Availability, f.Activity, f.IdleMS = x.Hello.GetAvailability(), x.Hello.GetActivity(), x.Hello.IdleMs
+		f.WatchList = wholeList(x.Hello.GetWatchList())
 	case *messages.ClientFrame_Publish:
 		f.Type, f.Source = typePublish, source(x.Publish)
 	case *messages.ClientFrame_Watch:
 		f.Type, f.Add, f.Remove, f.Replace = typeWatch, x.Watch.GetAdd(), x.Watch.GetRemove(), x.Watch.GetReplace()
+		f.WatchList = wholeList(x.Watch.GetWatchList())
 	case *messages.ClientFrame_WatchGroup:
 		f.Type, f.groupFields = typeWatchGroup, groupFieldsOf(x.WatchGroup)
 	case *messages.ClientFrame_UnwatchGroup:
@@ -55,6 +58,7 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 	case *messages.ClientFrame_Activity:
 		active := x.Activity.GetActive()
 		f.Type, f.Active, f.Asleep = typeActivity, &active, x.Activity.GetAsleep()
+		f.BackgroundMS = x.Activity.GetBackgroundMs()
 	case *messages.ClientFrame_Token:
 		f.Type, f.Token = typeToken, x.Token.GetToken()
 	case *messages.ClientFrame_Bye:
@@ -63,6 +67,14 @@ func (protoCodec) decode(payload []byte, f *frame) error {
 		return errBadFrame
 	}
 	return nil
+}
+
+// wholeList returns the users of a list. The result is nil only if there is no list.
+func wholeList(list *messages.WatchList) []string {
+	if list == nil {
+		return nil
+	}
+	return append([]string{}, list.Users...)
 }
 
 // maxDuration caps a client's duration so that it cannot overflow time.Duration. No source may last this long.
@@ -99,6 +111,7 @@ func (protoCodec) welcome(b []byte, w *welcome) []byte {
 		Endpoint: w.Endpoint, Session: w.Session, Url: w.URL, Resumed: w.Resumed, User: w.User, UserName: w.UserName,
 		PingMs: w.PingMS, MaxMessage: uint32(w.MaxMessage), Watching: uint32(w.Watching), LazyAcks: w.LazyAcks,
 		UnstoredList: w.Unstored, MaxRooms: uint32(w.MaxRooms), PingAfterMs: w.PingAfterMS, IdlePingAfterMs: w.IdlePingAfterMS,
+		Present: w.Present,
 	}}})
 }
 

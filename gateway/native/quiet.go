@@ -19,7 +19,12 @@ type attention struct {
 // admit counts a frame against the rate limits. The ping that ends a quiet time is never refused, since the client would
 // show old states. The ping that began that time has been counted.
 func (s *stream) admit(f *frame, now time.Time) error {
-	if f.Type == typePing && !f.Quiet && s.quiet.Load() {
+	acknowledgesMore := (f.Type == typeAck || f.Type == typePing) && s.acks.note(f.Seq)
+	switch {
+	case f.Type == typePing && !f.Quiet && s.quiet.Load():
+		return nil
+	case f.Type == typeAck && acknowledgesMore:
+		// There are no more of these than the node has sent batches.
 		return nil
 	}
 	return s.limits.admit(f.Type, now)

@@ -54,6 +54,7 @@ type stream struct {
 
 	key      endpoint.EndpointKey // set before the connection is attached to the endpoint
 	device   presence.Device
+	present  bool         // the hello has the device's state
 	ownOnly  bool         // the hello had a personal key, so the connection may publish but gets nobody's presence
 	wall     *wallUpdates // nil unless the hello had the key of a wall display
 	names    userNames
@@ -65,6 +66,7 @@ type stream struct {
 	dated    atomic.Bool  // the client sends sentAt, so answers must include the cluster's time
 	warning  atomic.Int64 // nanoseconds until the token expires, for a pending warning; 0 if none is pending
 	remarks  pendingRemarks
+	acks     ackWatch
 
 	attention
 	sight
@@ -156,15 +158,24 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 		return &wsconn.CloseError{Code: 1003, Reason: "JSON travels in text frames, protobuf in binary ones"}
 	}
 	err := s.codec.decode(payload, f)
-	if len(payload) > maxMessage && f.Type != typeHello && f.Type != typeToken && f.Type != typeEnterRoom {
+	if len(payload) > f.maxSize() {
 		return &wsconn.CloseError{Code: 1009, Reason: "message too large"}
 	}
 	if err != nil {
-		err = s.limits.broken(err, now)
-	} else if err = s.admit(f, now); err == nil {
-		s.noteIgnored(f)
-		err = s.handle(f)
+		return s.report(f, s.limits.broken(err, now))
 	}
+	if s.limits.repeatsActivity(f, now) {
+		return nil
+	}
+	if err := s.admit(f, now); err != nil {
+		return s.report(f, err)
+	}
+	s.noteIgnored(f)
+	return s.report(f, s.handle(f))
+}
+
+// report sends the client the error that a frame has caused, if any. It returns an error that ends the connection instead.
+func (s *stream) report(f *frame, err error) error {
 	var end *wsconn.CloseError
 	if err == nil || errors.As(err, &end) {
 		return err
@@ -172,15 +183,19 @@ func (s *stream) onMessage(op wsconn.Op, payload []byte) error {
 	if f.ID != welcomeID {
 		s.remarks.take(f.ID)
 	}
-	s.send(func(b []byte) []byte {
-		return s.codec.failure(b, f.ID, s.answerTime(), s.refusal(err), front.RefusedUsers(err)...)
-	})
+	s.sendError(f.ID, err)
 	return nil
+}
+
+func (s *stream) sendError(id uint64, err error) {
+	s.send(func(b []byte) []byte {
+		return s.codec.failure(b, id, s.answerTime(), s.refusal(err), front.RefusedUsers(err)...)
+	})
 }
 
 func (s *stream) refusal(err error) *messages.Error {
 	s.meter.Add(usage.Refusals, 1)
-	if errors.Is(err, messages.ErrNoSession) { // only an activity frame causes this; replace the actor's text, which is a storage key
+	if errors.Is(err, messages.ErrNoSession) { // replace the actor's text, which is a storage key
 		return messages.ErrNoSession.With("the device has not published a session, or it has ended: publish the source client first")
 	}
 	return front.Refusal(s.api.front.Actor(err))
@@ -206,6 +221,9 @@ func (s *stream) handle(f *frame) error {
 	case typePublish:
 		return s.publish(f, w)
 	case typeWatch:
+		if f.WatchList != nil {
+			return s.replaceList(f, w)
+		}
 		return s.watch(f, w)
 	case typeUnwatch:
 		return s.watch(&frame{ID: f.ID, Remove: f.Users}, w)
@@ -296,8 +314,12 @@ func (s *stream) watch(f *frame, w order.Write) error {
 	if err != nil {
 		return err
 	}
-	s.names.watch(s.lease.identity(), c, f.Add)
-	added := parse.List(f.Add...)
+	return s.changeList(f, w, c, parse.List(f.Add...))
+}
+
+// changeList passes a frame's change to the endpoint. added is c.Add as the client wrote it.
+func (s *stream) changeList(f *frame, w order.Write, c endpoint.WatchChange, added []string) error {
+	s.names.watch(s.lease.identity(), c, added)
 	s.remarks.add(f.ID, remarks{Unknown: s.unknownNames(f, added...), IDs: s.addressedUsers(f, added)})
 	return s.link.Stamped(w).Watch(f.ID, c)
 }
@@ -305,7 +327,10 @@ func (s *stream) watch(f *frame, w order.Write) error {
 // active handles an activity frame, which reports either that the user is active or that the device is awake or going
 // to sleep.
 func (s *stream) active(f *frame, w order.Write) error {
-	if !f.Asleep && (f.Active == nil || *f.Active) {
+	switch {
+	case f.BackgroundMS != 0:
+		return s.goToBackground(f, w)
+	case f.reportsUse():
 		return s.link.Stamped(w).Active(f.ID)
 	}
 	if f.Asleep && s.AbsentUntil().IsZero() { // the endpoint will say so too, but a room may be entered before that
@@ -334,7 +359,7 @@ func (s *stream) hello(f *frame) error {
 	s.endLogin()
 	switch {
 	case err == nil:
-		return nil
+		return s.takeWishes(f)
 	case errors.Is(err, errElsewhere):
 		return closeForPlace()
 	}
@@ -377,6 +402,7 @@ func (s *stream) attach(f *frame) error {
 	}
 	s.key = endpoint.EndpointKey{User: front.EndpointOwner(id), ID: f.Endpoint}
 	s.names.watch(id, endpoint.WatchChange{}, nil)
+	s.present = f.Availability != ""
 	s.lease.live(id)
 	if s.api.endIfRevoked(s) {
 		return auth.ErrRevoked
@@ -386,7 +412,7 @@ func (s *stream) attach(f *frame) error {
 	}
 	link, err := s.api.front.Attach(ctx, endpoint.Attach{
 		Key: s.key, Device: s.device, Session: f.Session, Ack: f.Ack, LazyAcks: f.LazyAcks, Conn: s, Grant: id.Grant,
-		Opened: time.UnixMilli(s.opened), CountList: true, UnstoredList: f.Unstored,
+		Opened: time.UnixMilli(s.opened), CountList: true, UnstoredList: f.Unstored || f.WatchList != nil,
 	})
 	if err != nil {
 		return err

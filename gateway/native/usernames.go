@@ -141,6 +141,16 @@ func (n *userNames) watch(id *auth.Identity, c endpoint.WatchChange, added []str
 	}
 }
 
+// inherit adds the names that the previous connection of a resumed stream has used.
+func (n *userNames) inherit(id *auth.Identity, earlier map[presence.UserID]string) {
+	if len(earlier) == 0 || !id.MayName() {
+		return
+	}
+	names := maps.Clone(earlier)
+	maps.Copy(names, n.current())
+	n.names.Store(&names)
+}
+
 func (n *userNames) current() map[presence.UserID]string {
 	if n == nil || n.names.Load() == nil {
 		return nil

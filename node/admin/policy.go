@@ -43,6 +43,7 @@ type policyJSON struct {
 	Grace          string     `json:"grace"`
 	ChangeInterval string     `json:"changeInterval"`
 	History        string     `json:"history"`
+	Background     string     `json:"background"`
 	Quotas         quotasJSON `json:"quotas"`
 }
 

@@ -42,6 +42,7 @@ var All = []Setting{
 	{Name: "changeInterval", Row: 9, Field: func(p *policy) any { return &p.ChangeInterval }},
 	{Name: "history", Row: 10, Field: func(p *policy) any { return &p.History }, Shapes: true},
 	{Name: "quotas", Row: 11, Field: func(p *policy) any { return &p.Quotas }},
+	{Name: "background", Row: 12, Field: func(p *policy) any { return &p.Background }},
 }
 
 // Names returns the names of the settings for which wanted returns true.

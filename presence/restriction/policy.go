@@ -24,7 +24,7 @@ var settings = map[string]conceal{
 	"withoutDevice": prefer(false),
 	"history":       func(_ policysetting.Setting, p, other *policy) { p.History = min(p.History, other.History) },
 
-	"org": nil, "idleAfter": nil, "awayAfter": nil, "grace": nil, "changeInterval": nil,
+	"org": nil, "idleAfter": nil, "awayAfter": nil, "grace": nil, "changeInterval": nil, "background": nil,
 	"quotas": nil, // but see targetQuotas
 }
 

@@ -298,6 +298,10 @@ components:
         unstoredList: {type: boolean, description: "Begin a new session with an empty watch list, and do not store the list."}
         movable: {type: boolean, description: The client follows a `going_away` notice that comes instead of the welcome.}
         changeNotices: {type: boolean, description: Ask for `changed` frames.}
+        availability: {$ref: "#/components/schemas/PublishedAvailability", description: "The device's state, which the node publishes as the source `client`."}
+        activity: {$ref: "#/components/schemas/PublishedActivity"}
+        idleMs: {<<: *long, minimum: 0, description: The time since the device was last used.}
+        watchList: {type: array, maxItems: 1000, items: {type: string}, description: "The users to watch, in place of the stream's list. Those who cannot be watched are left out, and named in an error. It implies `unstoredList`."}
     PublishFrame:
       type: object
       required: [type, source]
@@ -309,7 +313,8 @@ components:
     WatchFrame:
       type: object
       required: [type]
-      properties: {type: {type: string, enum: [watch]}, id: *id, sentAt: *sentAt, <<: *listChange}
+      properties: {type: {type: string, enum: [watch]}, id: *id, sentAt: *sentAt, <<: *listChange,
+        watchList: {type: array, maxItems: 1000, items: {type: string}, description: "The whole list, in place of the other fields. Users who cannot be watched are left out, and named in an error."}}
     UnwatchFrame:
       type: object
       required: [type, users]
@@ -363,6 +368,7 @@ components:
         id: *id
         active: {type: boolean, description: "True or missing: the user is active. False: the device is only awake."}
         asleep: {type: boolean, description: The device is about to sleep.}
+        backgroundMs: {<<: *long, minimum: 0, description: "With `asleep`: the device is Away for this long, or for the policy's `background` if that is shorter. The node then closes the connection."}
     TokenFrame:
       type: object
       description: A fresh token of the same user or application. An invalid or foreign one gets an error, and the old token stays in use.
@@ -467,6 +473,7 @@ components:
         maxRooms: {type: integer, description: The number of rooms that the connection can be in. Twice as many frames that enter or leave rooms may be sent at once, and that allowance refills in 10 s.},
         watchRate: {type: integer, description: The number of watch frames a second that do not count against the rate of frames.},
         unstoredList: {type: boolean, description: The session's watch list began empty and is not stored.},
+        present: {type: boolean, description: The node publishes the `availability` of the hello.},
         pingAfterMs: {<<: *long, description: The silence after which the client should ping.},
         idlePingAfterMs: {<<: *long, description: "The same for a client that nobody is looking at, such as a hidden tab or a phone."}}
     BatchFrame:

@@ -19,6 +19,7 @@ components:
         grace: {type: string, description: How long a device that lost its connection still counts.}
         changeInterval: {type: string, description: The least time between two visible changes of one user.}
         history: {type: string, description: How far explanations and the change feed reach back.}
+        background: {type: string, description: The longest time for which a device in the background is Away.}
         quotas: {$ref: "#/components/schemas/Quotas"}
     Quotas:
       type: object

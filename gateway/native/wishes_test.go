@@ -1,0 +1,161 @@
+package native_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"rollcall/actors/online"
+	"rollcall/gateway/front"
+	"rollcall/presence"
+	"rollcall/test/nodetest/inprocess"
+)
+
+// wish says hello as an available phone that watches users.
+func wish(t *testing.T, n *inprocess.Node, login string, after message, ack uint64, users ...string) *client {
+	t.Helper()
+	return resume(t, n, map[string]any{
+		"token": n.User(t, login), "endpoint": "phone", "device": "Mobile", "session": after.Session, "ack": ack,
+		"availability": "Available", "idleMs": 0, "watchList": append([]string{}, users...),
+	})
+}
+
+func isError(m message) bool { return m.Type == "error" }
+
+// untilPong returns the frames that the node sends before it answers a ping.
+func (c *client) untilPong() (frames []message) {
+	c.t.Helper()
+	c.send(map[string]any{"type": "ping"})
+	c.until("pong", func(m message) bool {
+		frames = append(frames, m)
+		return m.Type == "pong"
+	})
+	return frames[:len(frames)-1]
+}
+
+func TestAHelloPublishesAndWatches(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	alice, bob := inprocess.MRI(t, "alice"), inprocess.MRI(t, "bob")
+	first := wish(t, n, "alice", message{}, 0, bob)
+	second := wish(t, n, "bob", message{}, 0, alice)
+	if item := second.sees(alice, "Available"); item.Device != "Mobile" {
+		t.Errorf("got %+v", item)
+	}
+	first.sees(bob, "Available")
+}
+
+func TestAResumedHelloBringsOnlyWhatHasChanged(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	bob, carol, dave := inprocess.MRI(t, "bob"), inprocess.MRI(t, "carol"), "8:orgid:00000000-0000-4000-8000-00000000da7e"
+	changing := connect(t, n, "bob", "e")
+	phone := wish(t, n, "alice", message{}, 0, bob, carol)
+	var seen []string
+	collect := func(m message) bool {
+		for _, it := range m.Items {
+			seen = append(seen, it.User)
+		}
+		return len(seen) >= 2
+	}
+	last := phone.until("the first states", collect)
+	phone.send(map[string]any{"type": "activity", "asleep": true, "backgroundMs": 60_000})
+	phone.closed()
+	changing.publish(1, "Busy", "Busy")
+
+	seen = nil
+	back := wish(t, n, "alice", phone.welcome, last.Seq, bob, carol, dave)
+	back.until("two states", collect)
+	for _, m := range back.untilPong() {
+		collect(m)
+	}
+	if slices.Sort(seen); !back.welcome.Resumed || !slices.Equal(seen, []string{dave, bob}) {
+		t.Errorf("resumed: %t, got %q", back.welcome.Resumed, seen)
+	}
+}
+
+func TestAWholeListLeavesOutWhatCannotBeWatched(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	users := []string{"8:orgid:nobody"}
+	for i := range presence.MaxTargets - 1 {
+		users = append(users, fmt.Sprintf("8:orgid:00000000-0000-4000-8000-%012d", i))
+	}
+	c := wish(t, n, "alice", message{}, 0, users...)
+	if m := c.until("an error", isError); m.Code != "bad_id" || !slices.Equal(m.Users, users[:1]) {
+		t.Errorf("got %+v", m)
+	}
+	c.sees(users[len(users)-1], "Offline")
+	if done := c.do(1, map[string]any{"type": "watch", "watchList": users[1:4]}); done.Watching != 3 {
+		t.Errorf("got %+v", done)
+	}
+	if done := c.do(2, map[string]any{"type": "watch", "watchList": []string{}}); done.Watching != 0 {
+		t.Errorf("got %+v", done)
+	}
+}
+
+func TestAClientThatReturnsWithoutPublishingIsTold(t *testing.T) {
+	t.Parallel()
+	n := startClocked(t, front.Limits{})
+	watcher := connect(t, n.Node, "bob", "e")
+	watcher.watch(1, inprocess.MRI(t, "alice"))
+	first := wish(t, n.Node, "alice", message{}, 0)
+	watcher.sees(first.welcome.User, "Available")
+	first.send(map[string]any{"type": "activity", "asleep": true, "backgroundMs": 600_000})
+	first.closed()
+
+	for _, session := range []string{first.welcome.Session, "ended"} {
+		back := resume(t, n.Node, map[string]any{"token": n.User(t, "alice"), "endpoint": "phone", "session": session})
+		began := time.Now()
+		if m := back.until("an error", isError); m.Code != "no_session" || time.Since(began) > 3*online.AnswerTime {
+			t.Errorf("with the session %q it got %+v after %s", session, m, time.Since(began))
+		}
+	}
+}
+
+func TestReportsOfActivityAtAnyRateAreHarmless(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	c := wish(t, n, "alice", message{}, 0)
+	for range 500 {
+		c.send(map[string]any{"type": "activity", "active": true})
+	}
+	if got := c.untilPong(); len(got) > 0 {
+		t.Errorf("got %+v", got[0])
+	}
+}
+
+func TestAcknowledgingEachBatchIsNeverRefused(t *testing.T) {
+	t.Parallel()
+	n := startClocked(t, front.Limits{})
+	user := func(i int) string { return fmt.Sprintf("8:orgid:00000000-0000-4000-8000-%012d", i) }
+	c := wish(t, n.Node, "alice", message{}, 0)
+	n.stop() // no limit refills
+	for i := range 45 {
+		c.send(map[string]any{"type": "watch", "watchList": []string{user(i)}})
+		if m := c.until("a state", func(m message) bool { return isError(m) || len(m.Items) > 0 }); isError(m) {
+			t.Fatalf("after %d batches: %+v", i, m)
+		}
+	}
+}
+
+func TestAClientThatNeverAcknowledgesIsTold(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	var users []string
+	for i := range 600 {
+		users = append(users, fmt.Sprintf("8:orgid:00000000-0000-4000-8000-%012d", i))
+	}
+	c := wish(t, n, "alice", message{}, 0, users...)
+	for began := time.Now(); time.Since(began) < maxWait; {
+		if m := c.next(); isError(m) {
+			if !strings.Contains(m.Message, `"type":"ack"`) {
+				t.Errorf("got %+v", m)
+			}
+			return
+		}
+	}
+	t.Error("no error came")
+}
