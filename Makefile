@@ -46,6 +46,10 @@ long: ## all cluster scenarios, the order test, the simulator, all upgrades and 
 cluster-test: ## the part of make long with real nodes that are killed, wiped, paused and cut off; half an hour
 	@ONLY=^scenario/ tools/tier long
 
+.PHONY: conformance
+conformance: ## judge a client of your own by the ten rules; CLIENT='./my-client' starts its driver; a minute
+	@go run ./test/conformance -- $(CLIENT)
+
 .PHONY: trial
 trial: ## the steps of docs/install.md with the deb, in a container with systemd; needs root
 	@tools/trial

@@ -19,40 +19,43 @@ log = logging.getLogger("presence")
 
 class Client:
     def __init__(self, servers: list[str], token: Callable[[], Awaitable[str]], endpoint: str,
-                 on_item: Callable[[Frame], None], device: str = "Desktop") -> None:
-        self.servers, self.token, self.on_item = itertools.cycle(servers), token, on_item
-        self.hello: Frame = {"type": "hello", "endpoint": endpoint, "device": device}
-        self.state: Frame = {}  # stays empty in a client that only watches
-        self.users: list[str] = []
-        self.used_at = time.time()
-        self.socket: Any = None  # 7: without one, all items are stale
+                 on_item: Callable[[Frame], None], on_connected: Callable[[bool], None], device: str = "Desktop"):
+        self.urls = itertools.cycle(s.rstrip("/").replace("http", "ws", 1) + "/v1/stream" for s in servers)
+        self.token, self.on_item, self.on_connected = token, on_item, on_connected
+        self.hello: Frame = {"type": "hello", "endpoint": endpoint, "device": device, "watchList": []}
+        self.socket: Any = None
 
-    async def run(self) -> int:
-        """Stays connected, and returns the close code after which a client must not reconnect."""
-        longest_wait = 1
+    def start(self) -> asyncio.Task[str]:
+        """Connects, at first and in the foreground. The task's result says why the node has ended it for good."""
+        self.used_at, self.longest_wait = time.time(), 1
+        self.task = asyncio.create_task(self.run())
+        return self.task
+
+    async def run(self) -> str:
         while True:
             try:
-                url = next(self.servers).replace("http", "ws", 1) + "/v1/stream"
-                async with websockets.connect(url, open_timeout=3, ping_interval=5, ping_timeout=3, close_timeout=0) as socket:  # 5
-                    hello = {**self.hello, "token": await self.token(), **self.device(), "watchList": self.users}
-                    self.socket = socket
-                    await self.send(hello)  # 1
+                token = await self.token()
+                async with websockets.connect(next(self.urls), open_timeout=3, close_timeout=0,
+                                              ping_interval=5, ping_timeout=3) as self.socket:  # 5
+                    idle_ms = max(0, int(1000 * (time.time() - self.used_at)))
+                    await self.send({**self.hello, "token": token, "idleMs": idle_ms})  # 1
                     while True:
-                        frame = json.loads(await socket.recv())
-                        longest_wait = 1 if frame["type"] == "welcome" else longest_wait
-                        await self.receive(frame)
-            except ConnectionClosed as closed:
-                if closed.rcvd and closed.rcvd.code in (1000, 4403, 4409):
-                    return closed.rcvd.code
-            except (OSError, WebSocketException) as error:
-                log.warning("not connected: %r", error)
+                        await self.receive(json.loads(await self.socket.recv()))
+            except (OSError, WebSocketException) as error:  # token() should fail with an OSError too
+                if isinstance(error, ConnectionClosed) and error.rcvd and error.rcvd.code in (1000, 4403, 4409):
+                    return error.rcvd.reason
+                log.warning("not connected: %s", str(error) or "timed out")
             finally:
                 self.socket = None
-            await asyncio.sleep(random.uniform(0, longest_wait))  # 6
-            longest_wait = min(2 * longest_wait, 8)
+                self.on_connected(False)  # 7
+            await asyncio.sleep(random.uniform(0, self.longest_wait))  # 6
+            self.longest_wait = min(2 * self.longest_wait, 8)
 
     async def receive(self, frame: Frame) -> None:
-        if frame["type"] == "batch":  # 2
+        if frame["type"] == "welcome":
+            self.longest_wait = 1
+            self.on_connected(True)
+        elif frame["type"] == "batch":  # 2
             for item in frame["items"]:
                 self.on_item(item)
             await self.send({"type": "ack", "seq": frame["seq"]})
@@ -61,20 +64,18 @@ class Client:
             if frame.get("retryAfterMs"):
                 asyncio.get_running_loop().call_later(frame["retryAfterMs"] / 1000, self.socket.transport.abort)
 
-    def device(self) -> Frame:
-        return self.state and {**self.state, "idleMs": int(1000 * (time.time() - self.used_at))}
-
     async def send(self, frame: Frame) -> None:
-        with contextlib.suppress(ConnectionClosed):  # the next hello says it all
-            if self.socket:
+        if self.socket:
+            with contextlib.suppress(ConnectionClosed):  # the next hello says it all
                 await self.socket.send(json.dumps(frame))
 
     async def publish(self, availability: str, activity: str = "") -> None:  # 3
-        self.state, self.used_at = {"availability": availability, "activity": activity}, time.time()
-        await self.send({"type": "publish", "source": "client", **self.state})
+        self.hello.update(availability=availability, activity=activity)
+        self.used_at = time.time()
+        await self.send({"type": "publish", "source": "client", "availability": availability, "activity": activity})
 
     async def watch(self, users: list[str]) -> None:  # 3
-        self.users = users
+        self.hello["watchList"] = users
         await self.send({"type": "watch", "watchList": users})
 
     async def used(self) -> None:  # 4
@@ -82,7 +83,13 @@ class Client:
         await self.send({"type": "activity", "active": True})
 
     async def background(self, seconds: int) -> None:  # 9
-        await self.send({"type": "activity", "asleep": True, "backgroundMs": 1000 * seconds})
+        await self.stop({"type": "activity", "asleep": True, "backgroundMs": 1000 * seconds})
 
     async def sign_out(self) -> None:  # 10
-        await self.send({"type": "bye"})
+        await self.stop({"type": "bye"})
+
+    async def stop(self, last: Frame) -> None:
+        await self.send(last)
+        await asyncio.wait([self.task], timeout=3 if self.socket else 0)  # for the node to close the connection
+        self.task.cancel()
+        await asyncio.wait([self.task])

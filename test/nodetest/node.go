@@ -19,10 +19,15 @@ import (
 // Node is a process of the real program that serves.
 type Node struct {
 	*Process
+	Addresses
+	Log *Log
+}
+
+// Addresses are those at which a node listens.
+type Addresses struct {
 	URL    string // the URL for clients
 	Admin  string // the URL of the admin listener, if there is one
 	Gossip string // the address at which others join, if the node is a member of a cluster
-	Log    *Log
 }
 
 // Flags returns the flags of a node on free loopback ports, with a new store that is not synced, followed by more. A
@@ -52,17 +57,21 @@ func Start(t testing.TB, flags ...string) *Node {
 	t.Helper()
 	n := &Node{}
 	n.Process, n.Log = Background(t, Command(t, append([]string{"serve"}, Flags(t, flags...)...)...))
-	var line string
 	testkit.Eventually(t, "the node has started", func() bool {
 		ended := !n.Alive() // before the log is read, so that the log of an ended node is complete
-		line = startLine.FindString(n.Log.String())
-		if line == "" && ended {
+		n.Addresses = n.Log.Addresses()
+		if n.URL == "" && ended {
 			t.Fatal("the node has not started:", n.err)
 		}
-		return line != ""
+		return n.URL != ""
 	})
-	n.URL, n.Admin, n.Gossip = attribute(line, "url"), attribute(line, "admin"), attribute(line, "gossip")
 	return n
+}
+
+// Addresses returns those of the node that writes the log. They are empty until it has started.
+func (l *Log) Addresses() Addresses {
+	line := startLine.FindString(l.String())
+	return Addresses{URL: attribute(line, "url"), Admin: attribute(line, "admin"), Gossip: attribute(line, "gossip")}
 }
 
 // attribute returns a value without spaces from a line of a text or JSON log, or "".
@@ -126,10 +135,13 @@ func (l *Log) String() string {
 // AwaitReady waits until the node at url reports that it should get traffic.
 func AwaitReady(t testing.TB, url string) {
 	t.Helper()
-	testkit.Await(t, func() error {
-		_, err := get(url + "/readyz")
-		return err
-	})
+	testkit.Await(t, func() error { return Ready(url) })
+}
+
+// Ready returns an error unless the node at url reports that it should get traffic.
+func Ready(url string) error {
+	_, err := get(url + "/readyz")
+	return err
 }
 
 // Token asks the development node at url for the token of a demo user, or of the demo application if login is "app".
