@@ -193,6 +193,7 @@ func TestUpdatePolicyKeepsAChangeMadeMeanwhile(t *testing.T) {
 		p.Org = "contoso"
 	}))
 	want.History = new(24 * time.Hour) // a nil History leaves the stored value unchanged
+	want.Background = new(24 * time.Hour)
 	if want.Version, want.Org = got.Version, "contoso"; calls != 2 || !reflect.DeepEqual(got, want) {
 		t.Errorf("after %d calls %+v, want %+v", calls, got, want)
 	}

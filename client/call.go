@@ -27,8 +27,9 @@ type call struct {
 	left  bool      // the caller has stopped waiting for the answer
 	done  chan answer
 
-	room    *roomEntry      // the entry that this call sends; nil for other calls
-	stalled <-chan struct{} // Client.stalled at the time of the request
+	room     *roomEntry      // the entry that this call sends; nil for other calls
+	deferred <-chan struct{} // Client.deferred at the time of a watch request; nil for other calls
+	stalled  <-chan struct{} // Client.stalled at the time of the request
 
 	user   string  // id of the user that a sent publish names; empty if it names none
 	answer *answer // received, but not acted on until earlier calls that overlap are answered
@@ -106,6 +107,9 @@ func (c *Client) do(ctx context.Context, f *messages.ClientFrame) (*messages.Don
 	if err := c.enqueue(k); err != nil {
 		return nil, err
 	}
+	if f.GetPublish().GetSource() == "client" {
+		c.leaveBackground()
+	}
 	a, err := c.await(ctx, k)
 	if err != nil {
 		c.abandon(k)
@@ -136,6 +140,12 @@ func (c *Client) add(k *call) error {
 		c.used = time.Now().Add(-time.Duration(k.frame.GetPublish().GetIdleMs()) * time.Millisecond)
 		c.sleep = awake
 	}
+	if k.frame.GetWatch() != nil {
+		k.deferred = c.deferred
+	}
+	if !k.link {
+		c.reviewTurn()
+	}
 	nudge(c.wake)
 	return nil
 }
@@ -153,6 +163,8 @@ func (c *Client) await(ctx context.Context, k *call) (answer, error) {
 	select {
 	case a := <-k.done:
 		return a, nil
+	case <-k.deferred:
+		return answer{}, nil
 	case <-k.stalled:
 		return answer{}, c.unanswered(errors.New("the client has no valid token"))
 	case <-ctx.Done():
@@ -215,6 +227,7 @@ func (c *Client) settleAnswered(now time.Time) {
 		k.done <- a
 		i = -1 // settle may have removed other calls
 	}
+	c.reviewTurn()
 }
 
 // settle updates the client's device state and watch list according to an answer.
@@ -232,6 +245,10 @@ func (c *Client) settle(k *call, a *answer) {
 				c.device = nil
 			}
 			c.queue.calls = slices.DeleteFunc(c.queue.calls, (*call).repeatsDevice) // queued repetitions carry an older state
+		}
+	case *messages.ClientFrame_Activity:
+		if k.isFarewell() {
+			c.turn.end() // also if errands are left: the node closes this connection
 		}
 	case *messages.ClientFrame_WatchGroup:
 		c.settleGroup(k, a.err)
@@ -261,7 +278,7 @@ func perhapsDone(err error) bool { return err == nil || errors.Is(err, messages.
 
 // isWrite reports whether a call changes what the cluster stores, and so carries a timestamp.
 func (k *call) isWrite() bool {
-	return k.frame.GetPublish() != nil || k.frame.GetWatch() != nil || k.frame.GetBye() != nil
+	return k.frame.GetPublish() != nil || k.frame.GetWatch() != nil || k.frame.GetBye() != nil || k.isFarewell()
 }
 
 // tellsDevice reports whether k publishes the device's state. repeatsDevice reports whether k is also an automatic

@@ -84,6 +84,11 @@ type Client struct {
 	renewal  *renewal      // nil unless RenewToken waits for the next call of Config.Token
 	stalled  chan struct{} // closed and replaced when the callers of requests should stop waiting for a token
 
+	turn         *turn
+	inBackground bool
+	returning    bool          // the client has left the background, and has had no welcome since
+	deferred     chan struct{} // closed while in the background, where nobody waits for a change of the watch list
+
 	groups    map[string]*GroupWatch // by the name of the watch
 	lastGroup uint64
 	rooms     map[string]*roomEntry // by name
@@ -219,10 +224,15 @@ func (c *Client) Close() error {
 	c.stop()
 	c.lists.Unlock()
 	c.wg.Wait()
+	c.closeIdle()
+	return nil
+}
+
+// closeIdle closes what refused handshakes have left open, unless the HTTP client is the caller's.
+func (c *Client) closeIdle() {
 	if c.cfg.HTTP == nil {
 		c.http.CloseIdleConnections()
 	}
-	return nil
 }
 
 // SignOut ends the device's session and deletes the watch list on the node. It waits for the node's answer until ctx is
@@ -241,6 +251,7 @@ func (c *Client) SignOut(ctx context.Context) error {
 func (c *Client) bye(ctx context.Context) error {
 	c.mu.Lock()
 	c.signOut = true
+	c.dropFarewell()
 	c.mu.Unlock()
 	_, err := c.do(ctx, &messages.ClientFrame{Frame: &messages.ClientFrame_Bye{Bye: &messages.Bye{}}})
 	if errors.Is(err, ErrClosed) && c.State().signedOut() {
@@ -268,6 +279,7 @@ const activeEvery = 15 * time.Second
 // Active reports that the user is using the device now, which keeps Available from fading to idle. It does not block,
 // and coalesces frequent calls. Activity while disconnected is reported after the next reconnect.
 func (c *Client) Active() {
+	defer c.leaveBackground()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -296,10 +308,11 @@ const (
 	Connected
 	Waiting // waiting for the next attempt to connect
 	Ended
+	InBackground // see [Client.Background]
 )
 
 func (s Status) String() string {
-	names := []string{"connecting", "connected", "waiting", "ended"}
+	names := []string{"connecting", "connected", "waiting", "ended", "in the background"}
 	if int(s) < len(names) {
 		return names[s]
 	}

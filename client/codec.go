@@ -68,6 +68,8 @@ type jsonOut struct {
 	Active   *bool  `json:"active,omitempty"`
 	Asleep   bool   `json:"asleep,omitempty"`
 
+	BackgroundMS int64 `json:"backgroundMs,omitempty"`
+
 	Add     []string `json:"add,omitempty"`
 	Remove  []string `json:"remove,omitempty"`
 	Replace bool     `json:"replace,omitempty"`
@@ -77,7 +79,7 @@ type jsonOut struct {
 }
 
 type jsonSource struct {
-	Source       string      `json:"source"`
+	Source       string      `json:"source,omitempty"`
 	Key          string      `json:"key,omitempty"`
 	User         string      `json:"user,omitempty"`
 	Clear        bool        `json:"clear,omitempty"`
@@ -117,6 +119,7 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 		o.Type, o.Token, o.Endpoint = "hello", x.Hello.Token, x.Hello.Endpoint
 		o.Device, o.Session, o.Ack = x.Hello.Device, x.Hello.Session, x.Hello.Ack
 		o.LazyAcks = x.Hello.LazyAcks
+		o.jsonSource = &jsonSource{Availability: x.Hello.Availability, Activity: x.Hello.Activity, IdleMS: x.Hello.IdleMs}
 	case *messages.ClientFrame_Publish:
 		o.Type, o.jsonSource = "publish", sourceJSON(x.Publish)
 	case *messages.ClientFrame_Watch:
@@ -137,6 +140,7 @@ func (jsonCodec) encode(f *messages.ClientFrame) ([]byte, error) {
 		o.Type, o.Seq, o.Quiet = "ping", x.Ping.GetSeq(), x.Ping.GetQuiet()
 	case *messages.ClientFrame_Activity:
 		o.Type, o.Active, o.Asleep = "activity", &x.Activity.Active, x.Activity.Asleep
+		o.BackgroundMS = x.Activity.BackgroundMs
 	case *messages.ClientFrame_Token:
 		o.Type, o.Token = "token", x.Token.Token
 	case *messages.ClientFrame_Bye:
@@ -182,6 +186,7 @@ type jsonIn struct {
 	Session         string              `json:"session"`
 	URL             string              `json:"url"`
 	Resumed         bool                `json:"resumed"`
+	Present         bool                `json:"present"`
 	Watching        uint32              `json:"watching"`
 	User            string              `json:"user"`
 	UserName        string              `json:"userName"`
@@ -217,7 +222,7 @@ func (jsonCodec) decode(b []byte) (*messages.ServerFrame, error) {
 		f.Frame = &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 			Endpoint: in.Endpoint, Session: in.Session, Url: in.URL, Resumed: in.Resumed,
 			User: in.User, UserName: in.UserName, PingMs: in.PingMs, MaxMessage: in.MaxMessage, MaxRooms: in.MaxRooms, LazyAcks: in.LazyAcks,
-			PingAfterMs: in.PingAfterMs, IdlePingAfterMs: in.IdlePingAfterMs,
+			PingAfterMs: in.PingAfterMs, IdlePingAfterMs: in.IdlePingAfterMs, Present: in.Present,
 		}}
 	case "batch":
 		batch := &messages.Batch{Seq: in.Seq}

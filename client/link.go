@@ -20,6 +20,7 @@ import (
 // link is one WebSocket connection. serve reads from it, and runs two more goroutines that write and renew the token.
 type link struct {
 	c        *Client
+	turn     *turn
 	to       *gateway
 	ws       *websocket.Conn
 	token    string
@@ -33,6 +34,7 @@ type link struct {
 	// Guarded by c.mu.
 	conn       connstate.Conn
 	heardWall  time.Time // the wall clock time of the last frame; that clock keeps running while the machine sleeps
+	wished     bool      // the node has taken the device's state from the hello, and has sent no error since
 	refused    *Error    // the last frame, if it is an error that may explain a close
 	frames     limit.Bucket
 	roomFrames limit.Bucket
@@ -45,8 +47,8 @@ const (
 	closing = time.Second
 )
 
-func newLink(c *Client, token string) *link {
-	l := &link{c: c, to: c.gateways.present(), token: token, expiring: make(chan struct{}, 1)}
+func newLink(c *Client, t *turn, token string) *link {
+	l := &link{c: c, turn: t, to: c.gateways.present(), token: token, expiring: make(chan struct{}, 1)}
 	l.conn = connstate.Conn{Session: &c.session.Session, Place: &c.gateways.place}
 	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(c.ctx))
 	return l
@@ -54,7 +56,7 @@ func newLink(c *Client, token string) *link {
 
 // open connects and completes the hello exchange. After an error the connection is closed.
 func (l *link) open() error {
-	ws, err := l.c.dial(l.to, l.hear)
+	ws, err := l.c.dial(l.turn, l.to, l.hear)
 	if err != nil {
 		at := &l.c.gateways.place
 		if at.Path() != "" && endingOf(err).wait == 0 && !reachedNoNode(err) {
@@ -80,7 +82,7 @@ var errMoved = errors.New("the client belongs at another place")
 
 // greet sends the hello and waits for the welcome.
 func (l *link) greet() error {
-	ctx, cancel := context.WithTimeout(l.c.ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(l.turn, stepTimeout)
 	defer cancel()
 	b, err := l.c.codec.encode(l.hello())
 	if err != nil {
@@ -109,7 +111,14 @@ func (l *link) hello() *messages.ClientFrame {
 	c := l.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return l.conn.Hello(&messages.Hello{Token: l.token, Endpoint: c.cfg.Endpoint, Device: c.cfg.Device.String(), LazyAcks: true})
+	h := &messages.Hello{Token: l.token, Endpoint: c.cfg.Endpoint, Device: c.cfg.Device.String(), LazyAcks: true}
+	outdated := c.signOut || slices.ContainsFunc(c.queue.calls, func(k *call) bool { return k.tellsDevice() && !k.link })
+	if c.returning && !c.inBackground && c.sleep == awake && c.device != nil && !outdated {
+		h.Availability = c.device.Availability
+		h.Activity = c.device.Activity
+		h.IdleMs = new(c.idle(time.Now()).Milliseconds())
+	}
+	return l.conn.Hello(h)
 }
 
 // handleGreeting handles an answer to the hello.
@@ -144,7 +153,16 @@ func (l *link) welcome(w *messages.Welcome) {
 	if !w.Resumed {
 		s.synced = false
 	}
-	c.repeat(!w.Resumed || time.Since(s.lost) > connstate.GraceLeft || c.used.After(s.heard))
+	l.wished = w.Present
+	if l.wished {
+		c.queue.calls = slices.DeleteFunc(c.queue.calls, (*call).repeatsDevice)
+	}
+	c.repeat(!l.wished && (c.returning || !w.Resumed || time.Since(s.lost) > connstate.GraceLeft || c.used.After(s.heard)))
+	if c.inBackground || l.turn.Err() != nil {
+		// The caller does not see a connection that is only for errands, or is about to be closed.
+		return
+	}
+	c.returning = false
 	c.move(State{Status: Connected, Resumed: w.Resumed, User: w.User, UserName: w.UserName, URL: w.Url, Server: l.to.server})
 }
 
@@ -278,6 +296,11 @@ func (l *link) onError(id uint64, e *Error, users []string, now time.Time) {
 		}
 		l.c.answered(id, answer{err: e, users: users}, now)
 	case errors.Is(e, messages.ErrNoSession):
+		l.c.repeatDevice()
+	case l.wished:
+		// The state in the hello may have failed. A publish gets an answer, and is retried.
+		l.wished = false
+		l.refused = e
 		l.c.repeatDevice()
 	default:
 		l.refused = e

@@ -10,7 +10,7 @@ import (
 
 // While a machine sleeps, only the wall clock advances.
 func TestSleepIsNoticedByTheWallClock(t *testing.T) {
-	l := &link{c: &Client{pool: new(pool)}}
+	l := &link{turn: &turn{Context: t.Context()}, c: &Client{pool: new(pool)}}
 	l.conn.Session = &l.c.session.Session
 	l.hear()
 	l.conn.Receive(&messages.ServerFrame{Frame: &messages.ServerFrame_Pong{}}, time.Now())

@@ -30,8 +30,9 @@ type pool struct {
 	user    atomic.Pointer[presence.UserID] // the user named in the first welcome
 	quiet   atomic.Bool                     // what SetQuiet has said last
 
-	lists   sync.Mutex // guards members and the assignment of users to them; acquired before a member's mu
-	members []*Client
+	lists      sync.Mutex // guards the following and the assignment of users to members; acquired before a member's mu
+	members    []*Client
+	foreground chan struct{} // closed when the background ends; nil in the foreground
 }
 
 // start adds a connection. If it ends permanently, all others end too, so that no user goes unwatched without the
@@ -43,6 +44,12 @@ func (p *pool) start(cfg Config, to gateways, home presence.TenantID) *Client {
 		renewNow: make(chan struct{}, 1), stalled: make(chan struct{}), tokens: cfg.tokenSource(), rooms: map[string]*roomEntry{},
 		session: session{inherits: cfg.named}, list: watchList{home: home, users: map[string]userRef{}, latest: map[string]Presence{}},
 	}
+	c.deferred = make(chan struct{})
+	if p.foreground != nil {
+		c.inBackground = true
+		close(c.deferred)
+	}
+	c.turn = c.newTurn()
 	p.members = append(p.members, c)
 	p.wg.Go(func() {
 		defer close(c.over)

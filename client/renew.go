@@ -24,6 +24,9 @@ type renewal struct {
 // Without a connection RenewToken returns the result of the next attempt to connect. A client that lacks only a token
 // makes that attempt within a second.
 func (c *Client) RenewToken(ctx context.Context) error {
+	if c.untilForeground() != nil {
+		return nil // the next connection asks for a token
+	}
 	members := c.connections()
 	asked := make([]*renewal, len(members))
 	for i, m := range members {

@@ -235,6 +235,13 @@ func (r *Room) renewGrant(ctx context.Context, grants *tokenSource, grant string
 		case <-ctx.Done():
 			return
 		}
+		if back := r.entry.c.untilForeground(); back != nil {
+			select {
+			case <-back:
+			case <-ctx.Done():
+				return
+			}
+		}
 		fresh, err := grants.fetch(ctx)
 		notBefore = time.Now().Add(renewAgain)
 		if err != nil {

@@ -35,13 +35,27 @@ func (c *Client) run() {
 	var backoff connstate.Backoff
 	failures, refusals := 0, 0
 	for {
-		lasted, h, err := c.connect()
+		var lasted time.Duration
+		var h *hint
+		var err error
+		t := c.nextTurn()
+		if t.rests {
+			c.closeIdle()
+			<-t.Done()
+		} else {
+			lasted, h, err = c.connect(t)
+		}
 		if cause := context.Cause(c.ctx); cause != nil {
 			if errors.Is(cause, context.Canceled) { // Close was called, which is not an error
 				cause = nil
 			}
 			c.end(cause)
 			return
+		}
+		if t.Err() != nil && !errors.Is(err, ErrUserChanged) {
+			// The client has gone to the background, has done an errand there, or is back.
+			backoff = 0
+			continue
 		}
 		if lasted >= connstate.Settled {
 			failures, refusals = 0, 0
@@ -74,7 +88,7 @@ func (c *Client) run() {
 		default:
 			wait += backoff.Wait(c.cfg.jitter)
 		}
-		c.pause(wait, err, refusals)
+		c.pause(t, wait, err, refusals)
 	}
 }
 
@@ -113,12 +127,21 @@ func shorten(backoff *connstate.Backoff, lasted time.Duration, err error) {
 func jitter(most time.Duration) time.Duration { return rand.N(most) }
 
 // pause waits for d after an attempt or a connection has ended with err.
-func (c *Client) pause(d time.Duration, err error, refusals int) {
+func (c *Client) pause(ctx context.Context, d time.Duration, err error, refusals int) {
 	c.cfg.Log.Info("not connected", "error", err, "retryIn", d)
 	refused := endingOf(err).refused
 	c.mu.Lock()
 	c.failures++
-	c.move(State{Status: Waiting, Err: err, Retry: time.Now().Add(d), Refusals: refusals})
+	switch {
+	case !c.inBackground:
+		c.move(State{Status: Waiting, Err: err, Retry: time.Now().Add(d), Refusals: refusals})
+	case c.state.Status == Connected:
+		// The farewell has met a broken connection, and gets its attempt at once.
+		d = 0
+	case d > 0:
+		// No address is left to try.
+		c.failErrands(err)
+	}
 	if refused && refusals >= maxFailures || errors.Is(err, errTokenHangs) {
 		close(c.stalled)
 		c.stalled = make(chan struct{})
@@ -130,11 +153,11 @@ func (c *Client) pause(d time.Duration, err error, refusals int) {
 	}
 	t := time.NewTimer(d)
 	defer t.Stop()
-	_ = pause.For(c.ctx, min(d, connstate.MinBackoff)) // a caller may answer each refusal with RenewToken
+	_ = pause.For(ctx, min(d, connstate.MinBackoff)) // a caller may answer each refusal with RenewToken
 	select {
 	case <-t.C:
 	case <-sooner:
-	case <-c.ctx.Done():
+	case <-ctx.Done():
 	}
 }
 
@@ -154,16 +177,11 @@ func (c *Client) end(err error) {
 
 // connect makes one connection and runs it until it ends. It returns how long the connection was up, the node's hint if
 // it sent one, and the reason for the end.
-func (c *Client) connect() (time.Duration, *hint, error) {
-	c.mu.Lock()
-	if c.state.Status != Connecting {
-		c.move(State{Status: Connecting, Err: c.state.Err, Refusals: c.state.Refusals})
-	}
-	c.mu.Unlock()
+func (c *Client) connect(t *turn) (time.Duration, *hint, error) {
 	var l *link
-	err := c.withToken(c.ctx, func(token string) error {
+	err := c.withToken(t, func(token string) error {
 		for { // at most four times: at a known place, without it, at a new one, and without that
-			l = newLink(c, token)
+			l = newLink(c, t, token)
 			if err := l.open(); !errors.Is(err, errMoved) {
 				return err
 			}
@@ -185,8 +203,8 @@ func (c *Client) connect() (time.Duration, *hint, error) {
 }
 
 // dial performs the WebSocket handshake. If the node refuses it, the error wraps an *Error.
-func (c *Client) dial(to *gateway, heard func()) (*websocket.Conn, error) {
-	ctx, cancel := context.WithTimeout(c.ctx, stepTimeout)
+func (c *Client) dial(ctx context.Context, to *gateway, heard func()) (*websocket.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	ws, resp, err := websocket.Dial(ctx, to.streamAt(c.gateways.place.Path()), &websocket.DialOptions{ //nolint:bodyclose // nothing is left to close: see its documentation
 		HTTPClient: c.http, Subprotocols: []string{c.codec.subprotocol()}, HTTPHeader: http.Header{"User-Agent": {userAgent()}},

@@ -27,7 +27,7 @@ func (c *Client) Sleep(ctx context.Context) error {
 	k := &call{frame: activityFrame(&messages.Activity{Asleep: true}), link: true}
 	c.mu.Lock()
 	c.sleep = max(c.sleep, asleep)
-	there := c.state.Status == Connected
+	there := c.state.Status == Connected && !c.inBackground
 	var err error
 	if there {
 		err = c.add(k)
@@ -47,9 +47,10 @@ func (c *Client) Sleep(ctx context.Context) error {
 	return nil
 }
 
-// Wake tells the node that the device is awake again. The device shows its previous state, and the sleep counts as idle
-// time. Wake does not block.
+// Wake ends [Client.Sleep] and [Client.Background]. The device shows its previous state, and the time between counts as
+// idle time. Wake does not block.
 func (c *Client) Wake() {
+	defer c.leaveBackground()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.awaken(); c.state.Status == Connected {

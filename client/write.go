@@ -19,7 +19,7 @@ var frameRate = limit.Rate{Count: 100, Per: time.Minute, Burst: 20}
 // noticing a dead connection after it wakes.
 const sleepCheck = 5 * time.Second
 
-// writeAll sends frames as they become due, until the connection or the client ends.
+// writeAll sends frames as they become due, until the connection or its turn ends.
 func (l *link) writeAll() {
 	t := time.NewTimer(0)
 	defer t.Stop()
@@ -44,7 +44,7 @@ func (l *link) writeAll() {
 		case <-l.c.wake:
 		case <-l.ctx.Done():
 			return
-		case <-l.c.ctx.Done():
+		case <-l.turn.Done():
 			l.close(websocket.StatusNormalClosure, "")
 			return
 		}
@@ -100,7 +100,15 @@ func (l *link) nextAck(now time.Time) ([]byte, time.Time, error) {
 func (l *link) nextRequest(now time.Time) ([]byte, time.Time, error) {
 	c := l.c
 	for {
-		k, later := c.queue.next(now, c.signOut)
+		queue := &c.queue
+		switch {
+		case l.turn.Err() != nil && c.ctx.Err() == nil:
+			// The next connection will have the calls.
+			return nil, time.Time{}, nil
+		case c.inBackground:
+			queue = queue.errands()
+		}
+		k, later := queue.next(now, c.signOut)
 		if k == nil {
 			return nil, later, nil
 		}

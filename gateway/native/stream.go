@@ -210,7 +210,7 @@ func (s *stream) handle(f *frame) error {
 		}
 	}
 	if s.link == nil {
-		return s.hello(f)
+		return s.hello(f, w)
 	}
 	if f.misspelled != nil {
 		return f.misspelled
@@ -351,7 +351,7 @@ func (s *stream) done(id uint64) {
 }
 
 // hello authenticates the connection and attaches it to its endpoint. Any error ends the connection.
-func (s *stream) hello(f *frame) error {
+func (s *stream) hello(f *frame, w order.Write) error {
 	if f.Type != typeHello {
 		return &wsconn.CloseError{Code: messages.CloseToken, Reason: "the first frame must be hello"}
 	}
@@ -359,7 +359,7 @@ func (s *stream) hello(f *frame) error {
 	s.endLogin()
 	switch {
 	case err == nil:
-		return s.takeWishes(f)
+		return s.takeWishes(f, w)
 	case errors.Is(err, errElsewhere):
 		return closeForPlace()
 	}

@@ -17,21 +17,21 @@ import (
 var errListFull = messages.ErrWatchLimit.With("the endpoint's list is full, so these users are not watched")
 
 // takeWishes handles those fields of a hello like frames of their own. An error ends the connection.
-func (s *stream) takeWishes(hello *frame) error {
-	var frames []*frame
+//
+// w is the hello's own write. A new one would be later than the welcome, by whose time the client dates its next writes.
+func (s *stream) takeWishes(hello *frame, w order.Write) error {
 	if hello.Availability != "" {
 		device := front.Source{Source: "client", Availability: hello.Availability, Activity: hello.Activity, IdleMS: hello.IdleMS}
-		frames = append(frames, &frame{Type: typePublish, Source: device})
-	}
-	if hello.WatchList != nil {
-		frames = append(frames, &frame{Type: typeWatch, WatchList: hello.WatchList})
-	}
-	for _, f := range frames {
-		if err := s.report(f, s.handle(f)); err != nil {
+		f := &frame{Type: typePublish, Source: device}
+		if err := s.report(f, s.publish(f, w)); err != nil {
 			return err
 		}
 	}
-	return nil
+	if hello.WatchList == nil {
+		return nil
+	}
+	f := &frame{Type: typeWatch, WatchList: hello.WatchList}
+	return s.report(f, s.replaceList(f, w))
 }
 
 // replaceList makes the endpoint watch the users of a frame's watchList. It leaves out and reports those who cannot be watched,

@@ -62,7 +62,7 @@ interface Events {
 type MaybeUser = User | null | undefined;
 
 interface Asked {
-  source?: Source | GroupRequest; // undefined for a sign-out
+  source?: Source | GroupRequest | 'background'; // undefined for a sign-out
   until: number;
   timer: ReturnType<typeof setTimeout>;
   resolve: (done: Done) => void;
@@ -87,6 +87,7 @@ export class Client extends Raw {
   #tabs?: Tabs;
   #signingOut?: true;
   #asleep = false;
+  #backgroundUntil = 0; // in Unix ms; 0 in the foreground
   #attention = new Attention(pageIsHidden(), () => this.#tellHidden());
   #heardHub = false;
   #tokenDue: boolean | string = false; // set by `tokenChanged`; then the token, until the hub has confirmed it
@@ -197,7 +198,11 @@ export class Client extends Raw {
   /** Publishes a source of the user's presence. Resolves when the node has stored it, and gives up after 20 s. */
   publish(source: Source<User>): Promise<Done> {
     const until = Date.now() + TIMEOUT;
-    const ask = () => this.#ask(source as Source, until);
+    const ask = () => {
+      const done = this.#ask(source as Source, until);
+      if (source.source === 'client' && this.#backgroundUntil) this.wake();
+      return done;
+    };
     if (this.#tokens.changed === undefined) return ask();
     // A check that no node answers must not fail a write that waits for the connection anyway.
     return this.#tokens.forWrite().then(ask, (err: PresenceError) => (err.code === 'no_answer' ? ask() : Promise.reject(err)));
@@ -239,10 +244,29 @@ export class Client extends Raw {
     this.#tabs?.sleep();
   }
 
-  /** Ends `sleep`, and reconnects at once if the connection was lost meanwhile. */
+  /**
+   * Reports that a phone's app has left the screen. The device is Away for `ms`, at most a day, and needs no connection.
+   * Resolves within 10 s, once the connection is closed. If the node could not be told, the event `error` says why.
+   */
+  async background(ms: number): Promise<void> {
+    if (!(ms >= 1)) throw new PresenceError({ code: 'bad_option', message: `the time in the background must be at least 1 ms, not ${ms}` });
+    this.#backgroundUntil = Date.now() + Math.round(Math.min(ms, Number.MAX_SAFE_INTEGER / 2));
+    const closed = this.#ask('background');
+    this.#lingering.clear();
+    this.#timers.clear('token');
+    if (!this.#tabs && this.#state.status !== 'connecting') void this.#join();
+    await closed.catch((err: PresenceError) => this.#state.status === 'ended' || this.#report(err));
+  }
+
+  /** Ends `sleep` and `background`, and reconnects at once if there is no connection. */
   wake(): void {
+    const returns = !!this.#backgroundUntil;
     this.#asleep = false;
+    this.#backgroundUntil = 0;
+    this.#asked.forEach(({ source }, id) => source === 'background' && this.#settle(id)?.resolve({ type: 'done', id }));
     this.#tabs?.wake();
+    if (returns && !this.#tabs) void this.#join();
+    else if (returns && this.#tokenDue) void this.#passToken();
   }
 
   /**
@@ -324,6 +348,10 @@ export class Client extends Raw {
     this.#timers.clear('join');
     if (this.#state.status === 'ended' || this.#tabs) return;
     if (!error) return this.#meetTabs(began);
+    if (this.#backgroundUntil) {
+      this.#enter({ status: 'background' });
+      return this.#asked.forEach((_, id) => this.#fail(id, error));
+    }
     const wait = backoff(tries);
     this.#timers.after('join', wait, () => void this.#join(tries + 1));
     this.#enter({ status: 'waiting', retryAt: Date.now() + wait, error });
@@ -375,7 +403,7 @@ export class Client extends Raw {
       if (this.#state.status === 'ended' || !this.#tokenDue) return;
       if (!tries) this.#report(err as PresenceError);
       this.#tokens.spend();
-      this.#timers.after('token', backoff(tries), () => void this.#passToken(tries + 1));
+      if (!this.#backgroundUntil) this.#timers.after('token', backoff(tries), () => void this.#passToken(tries + 1));
     }
   }
 
@@ -397,7 +425,7 @@ export class Client extends Raw {
     if (again) this.#tabs?.offer(async () => tokens.identify(await tokens.get())); // tabs with stale tokens must not take turns
   }
 
-  #ask(source?: Source | GroupRequest, until = Date.now() + TIMEOUT): Promise<Done> {
+  #ask(source?: Asked['source'], until = Date.now() + TIMEOUT): Promise<Done> {
     if (this.#state.status === 'ended') return Promise.reject(this.#state.error);
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
@@ -409,6 +437,7 @@ export class Client extends Raw {
   }
 
   #say(id: number, { source, until }: Asked): void {
+    if (source === 'background') return this.#tabs?.send({ do: 'background', id, until: this.#backgroundUntil });
     this.#tabs?.send(!source ? { do: 'signOut', id } : 'watch' in source ? { do: 'group', id, source } : { do: 'publish', id, source, until });
   }
 
@@ -433,7 +462,7 @@ export class Client extends Raw {
       this.#add.clear();
       this.#remove.clear();
       this.#lingering.keep(remove);
-      if (this.#state.status === 'ended') this.#lingering.clear(); // its timer would keep a program running
+      if (this.#state.status === 'ended' || this.#backgroundUntil) this.#lingering.clear(); // its timer would keep a program running
       this.#want(this.#ids.add(add));
     });
   }
@@ -469,6 +498,7 @@ export class Client extends Raw {
         this.#tellHidden();
         if (this.#tokenDue || (this.#tokens.claims.sees && !this.#tabs?.leads)) void this.#passToken();
         this.#asked.forEach((asked, id) => this.#say(id, asked));
+        if (this.#backgroundUntil) this.#tabs?.send({ do: 'background', id: 0, until: this.#backgroundUntil });
         this.#emit('group', undefined);
         this.#emit('room', undefined);
         this.#wishes.repeat();

@@ -114,6 +114,7 @@ class Watch extends Raw implements GroupWatch {
 
   // Called when the connection, or the tab that holds it, has changed. Frames may have been missed.
   #interrupt(): void {
+    clearTimeout(this.#retry);
     this.#synced = false;
     this.#due = true;
     if (this.view && !this.view.stale) this.#publish({ ...this.view, stale: true });

@@ -27,6 +27,7 @@ export type Command = { tab: string } & (
   | { do: 'rooms'; wishes: Wish[]; unseen: string[] }
   | { do: 'used' }
   | { do: 'awake'; awake: boolean }
+  | { do: 'background'; id: number; until: number }
   | { do: 'hidden'; hidden: boolean; quiet: boolean }
   | { do: 'check' | 'offline' | 'ping' }
   | { do: 'signOut'; id: number }
@@ -72,6 +73,8 @@ export interface HubOptions {
 interface Tab {
   users: Set<string>;
   awake: boolean;
+  /** Until when it is in the background, in Unix ms. */
+  until?: number;
   heardAt: number;
   hidden?: boolean;
   /** Its updates may wait. */
@@ -94,6 +97,7 @@ export class Hub {
     listens: () => !!this.#o.absent && !this.#memory.device,
   });
   #quiet = false;
+  #background?: { until: number; told: Promise<unknown> };
   #timers = new Timers<'place' | 'quiet'>();
 
   constructor(options: HubOptions, memory: Memory, tell: (news: News) => void) {
@@ -144,7 +148,13 @@ export class Hub {
         break;
       case 'awake':
         of.awake = command.awake;
+        if (of.awake) of.until = undefined;
         this.#first.sleep(!this.othersAwake(''));
+        break;
+      case 'background':
+        of.until = command.until;
+        this.#planBackground();
+        this.#answer(tab, command.id, Promise.resolve(this.#background?.told).then(() => undefined));
         break;
       case 'hidden':
         of.hidden = command.hidden;
@@ -160,6 +170,7 @@ export class Hub {
       case 'signOut':
         this.#answer(tab, command.id, Promise.all(this.#streams.map(({ stream }) => stream.signOut())).then(() => undefined));
     }
+    this.#planBackground();
     this.#planQuiet();
   }
 
@@ -170,6 +181,7 @@ export class Hub {
     this.#drop(users);
     this.#rooms.gone(tab);
     this.#groups.of(tab).forEach((watch) => this.#group(tab, { type: 'unwatchGroup', watch }).catch(() => {}));
+    this.#planBackground();
     this.#planQuiet();
   }
 
@@ -181,11 +193,28 @@ export class Hub {
     this.#streams.forEach(({ stream }) => stream.stop(undefined, navigates));
   }
 
+  // The connections are in the background if a tab is, and no other tab runs.
+  #planBackground(): void {
+    const tabs = [...this.#tabs.values()];
+    const until = tabs.some((tab) => tab.awake && !tab.until) ? 0 : Math.max(0, ...tabs.map((tab) => tab.until ?? 0));
+    if (until === (this.#background?.until ?? 0)) return;
+    if (!until) {
+      this.#background = undefined;
+      this.#streams.forEach(({ stream }) => stream.foreground());
+      return this.#place(this.#wanted()); // those who were to be tried again
+    }
+    this.#timers.clearAll();
+    let told!: (closed: unknown) => void;
+    this.#background = { until, told: new Promise((resolve) => (told = resolve)) }; // first, since a listener may wake the client
+    told(Promise.all(this.#streams.map(({ stream }) => this.#background && stream.background(Math.max(1, until - Date.now())))));
+  }
+
   // The connection is quiet if a tab asks for that, and no other tab that runs needs it prompt.
   #planQuiet(): void {
     const tabs = [...this.#tabs.values()];
     const runs = ({ awake, heardAt }: Tab) => awake && Date.now() - heardAt < SUSPENDED_AFTER;
     const mayWait = tabs.some((tab) => tab.quiet) && tabs.every((tab) => tab.quiet || !runs(tab));
+    if (this.#background) return;
     if (!mayWait) {
       this.#timers.clear('quiet');
       this.#setQuiet(false);
@@ -245,7 +274,7 @@ export class Hub {
     const items = add.map((user) => this.#latest.get(user)).filter((item) => item !== undefined);
     if (!of.greeted) this.#tell({ tell: 'device', tab, memory: this.#memory }); // it may lead next
     of.greeted = true;
-    this.#tell({ tell: 'state', tab, state: this.#first.state });
+    this.#tell({ tell: 'state', tab, state: this.#first.shown });
     if (items.length) this.#tell({ tell: 'items', tab, items });
   }
 
@@ -302,7 +331,7 @@ export class Hub {
           if (i) return;
           if (state.status !== 'connected') this.#rooms.lost();
           this.#tell({ tell: 'state', state });
-          if (stream.state.status === 'connected') this.#rooms.connected(stream.lostAt); // a tab may have ended it meanwhile
+          if (stream.shown.status === 'connected') this.#rooms.connected(stream.lostAt); // a tab may have ended it meanwhile
         },
         items: (items) => this.#arrived(items),
         group: (shared) => this.#groups.spread(shared, (tab, frame) => this.#tell({ tell: 'group', tab, frame })),
@@ -317,7 +346,8 @@ export class Hub {
     const place = { stream, room: ROOM };
     this.#streams.push(place);
     if (!i) stream.device = this.#memory.device;
-    stream.start();
+    if (this.#background) void stream.background(1);
+    else stream.start();
     return place;
   }
 
@@ -332,7 +362,7 @@ export class Hub {
 
   // Marks as stale the users whom no connected stream watches.
   #markStale(): void {
-    const live = this.#streams.filter(({ stream }) => stream.state.status === 'connected');
+    const live = this.#streams.filter(({ stream }) => stream.shown.status === 'connected');
     const lost = [...this.#latest.values()].filter(({ user, stale }) => !stale && !live.some(({ stream }) => stream.watching.covers(user)));
     this.#update(lost.map((item) => withStale(item, true)));
   }

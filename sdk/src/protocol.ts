@@ -242,14 +242,14 @@ export interface RoomFrame {
 // Frames sent by a client. `sentAt` is the cluster's time at which a write was sent, in Unix microseconds.
 
 export type ClientFrame =
-  | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean; unstoredList?: boolean; movable?: boolean; changeNotices?: boolean }
+  | { type: 'hello'; token: string; endpoint: string; device?: DeviceKind; session?: string; ack?: number; lazyAcks?: boolean; unstoredList?: boolean; movable?: boolean; changeNotices?: boolean; availability?: string; activity?: string; idleMs?: number; watchList?: string[] }
   | ({ type: 'publish'; id?: number; sentAt?: number } & Source)
   | { type: 'watch'; id?: number; sentAt?: number; add?: string[]; remove?: string[]; replace?: boolean }
   | { type: 'unwatch'; id?: number; sentAt?: number; users: string[] }
   | GroupRequest
   | RoomRequest
   | { type: 'ack'; seq: number }
-  | { type: 'activity'; id?: number; active: boolean; asleep?: boolean }
+  | { type: 'activity'; id?: number; sentAt?: number; active: boolean; asleep?: boolean; backgroundMs?: number }
   | { type: 'token'; id?: number; token: string }
   | { type: 'ping'; seq?: number; quiet?: boolean }
   | { type: 'bye'; id?: number; sentAt?: number };
@@ -273,6 +273,8 @@ export interface Welcome {
   maxRooms: number;
   lazyAcks?: boolean;
   unstoredList?: boolean;
+  /** The node has taken the device's state from the hello. */
+  present?: boolean;
   pingAfterMs?: number;
   idlePingAfterMs?: number;
   time?: number;

@@ -28,7 +28,7 @@ interface Request {
 export class Requests {
   #waiting = new Map<number, Request>();
   #lastId = 0;
-  #byeSent = false; // nothing may follow an unrefused bye: a later write would have a newer timestamp and revive the session
+  #lastSent = false; // nothing may follow an unrefused bye or farewell: a later write would have a newer timestamp and undo it
   #frames = new Budget(MINUTE / RATE, BURST);
   #watches = this.#frames;
   #rooms?: Budget; // of the frames of rooms that do not count like watches
@@ -47,7 +47,25 @@ export class Requests {
 
   /** Whether a publish of the device's state is pending. An older device state must not be sent after it. */
   get tellsDevice(): boolean {
-    return [...this.#waiting.values()].some(({ frame }) => frame.type === 'publish' && frame.source === 'client');
+    return this.leavesDevice !== undefined;
+  }
+
+  /** Whether the device has a state after its pending publishes; undefined if there are none. */
+  get leavesDevice(): boolean | undefined {
+    const last = [...this.#waiting.values()].filter(({ frame }) => frame.type === 'publish' && frame.source === 'client').at(-1);
+    return last && !('clear' in last.frame);
+  }
+
+  /** Whether a request waits that outlasts a connection, and so is worth one in the background. */
+  get hasErrand(): boolean {
+    return [...this.#waiting.values()].some(({ until }) => until < Infinity);
+  }
+
+  /** Withdraws the farewell, which tells the node of the background. Reports whether there was one. */
+  dropFarewell(): boolean {
+    const farewell = [...this.#waiting.values()].find(({ frame }) => frame.type === 'activity');
+    if (farewell) this.done({ type: 'done', id: farewell.id });
+    return !!farewell;
   }
 
   /** Queues a request with a timeout in ms. With an infinite timeout, it fails when the current connection ends. */
@@ -61,15 +79,15 @@ export class Requests {
   }
 
   /**
-   * Returns the next frame to send, or the ms until one is due. Publishes are sent one at a time, so that the last one
-   * wins.
+   * Returns the next frame to send, or the ms until one is due. Publishes and the farewell are sent one at a time, so
+   * that the last one wins.
    */
   next(now: number): (Asking & { id: number }) | number {
-    if (this.#byeSent) return Infinity;
+    if (this.#lastSent) return Infinity;
     let soonest = Infinity;
     let publishing = false;
     for (const request of this.#waiting.values()) {
-      const publish = request.frame.type === 'publish';
+      const publish = request.frame.type === 'publish' || request.frame.type === 'activity';
       const held = request.sent || (publish && publishing);
       publishing ||= publish;
       if (held) continue;
@@ -79,7 +97,7 @@ export class Requests {
       if (wait <= 0) {
         budget.take();
         request.sent = true;
-        this.#byeSent = request.frame.type === 'bye';
+        this.#lastSent = isLast(request.frame);
         return { ...request.frame, id: request.id };
       }
       soonest = Math.min(soonest, wait);
@@ -97,7 +115,7 @@ export class Requests {
   refused(id: number, err: PresenceError): boolean {
     const request = this.#waiting.get(id);
     if (!request) return false;
-    if (request.frame.type === 'bye') this.#byeSent = false;
+    if (isLast(request.frame)) this.#lastSent = false;
     if (err.code === 'enumeration_guard') this.#watches = this.#frames; // slow down, because the node logs each such refusal
     const wait = err.users ? Infinity : err.retryAfterMs ?? Infinity; // an error about some users must not delay the frame's other users
     const again = Date.now() + wait;
@@ -108,7 +126,7 @@ export class Requests {
 
   /** Called when the connection is lost. Requests with a timeout will be sent again; the others fail. */
   lost(): void {
-    this.#byeSent = false;
+    this.#lastSent = false;
     for (const request of this.#waiting.values()) {
       if (request.until < Infinity) request.sent = false;
       else this.#settle(request.id)?.reject(noAnswer('the connection was lost'));
@@ -126,6 +144,8 @@ export class Requests {
     return request;
   }
 }
+
+const isLast = ({ type }: Asking) => type === 'bye' || type === 'activity';
 
 function noAnswer(message: string): PresenceError {
   return new PresenceError({ code: 'no_answer', message });

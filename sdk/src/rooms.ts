@@ -77,6 +77,7 @@ class Stay extends Raw implements Room {
   #changed?: (view: RoomView) => void;
   #roster: Roster;
   #grants?: Tokens;
+  #rests = false; // the client is in the background, where no grant is renewed
   #failures = 0; // of grants, since the last view
   #refusal?: PresenceError; // of the last grant; it is shown only if no new one helps
   #timers = new Timers<'grant' | 'kept'>();
@@ -96,8 +97,13 @@ class Stay extends Raw implements Room {
       client.on('state', ({ status }) => {
         if (status !== 'connected') this.#interrupt();
         if (status === 'ended') this.leave();
+        const rested = this.#rests;
+        this.#rests = status === 'background';
+        if (this.#rests) this.#timers.clearAll();
+        else if (rested && this.#grants) void this.#renew();
       }),
     ];
+    this.#rests = client.state.status === 'background';
     if (client.state.status === 'ended') this.leave();
     this.#tell({});
     void this.#renew();
@@ -140,11 +146,11 @@ class Stay extends Raw implements Room {
 
   #planRenewal(grants: Tokens): void {
     this.#failures = 0;
-    this.#timers.after('grant', Math.max(grants.renewIn, RENEW_AGAIN), () => void this.#renew());
+    if (!this.#rests) this.#timers.after('grant', Math.max(grants.renewIn, RENEW_AGAIN), () => void this.#renew());
   }
 
   #renewSoon(): void {
-    this.#timers.after('grant', backoff(this.#failures++), () => void this.#renew());
+    if (!this.#rests) this.#timers.after('grant', backoff(this.#failures++), () => void this.#renew());
   }
 
   #receive(news: RoomNews): void {

@@ -2,7 +2,7 @@
 
 import type { PresenceError } from './errors.js';
 
-export type Status = 'connecting' | 'connected' | 'waiting' | 'ended';
+export type Status = 'connecting' | 'connected' | 'waiting' | 'background' | 'ended';
 
 export interface State {
   status: Status;

@@ -5,6 +5,9 @@
 //
 // A stream resumes by itself: it sends its session and its last received batch, and the node sends the rest. If the
 // session is gone, the stream sends its whole watch list again.
+//
+// In the background it connects only for an errand: a publish, a sign-out, or the farewell that tells the node of the
+// background. The app does not see such a connection.
 
 import { onWire } from './calendar.js';
 import type { Clock } from './clock.js';
@@ -28,6 +31,7 @@ const GONE = 120_000; // ms of silence after which the connection is dropped wit
 const SETTLED = 10_000; // ms after which a connection counts as stable
 const GRACE = 10_000; // ms for which the node keeps the device's session after a lost connection, less a safety margin
 const RENEW_AGAIN = 10_000; // ms between attempts to renew a token
+const ERRAND_AGAIN = 1_000; // the most ms until an errand whose connection was lost gets its attempt
 const ENDED = 'ended'; // names a session that cannot be resumed, so that the node knows that the client has states
 const MAX_REFUSALS = 3;
 const WRITES = ['publish', 'watch', 'unwatch', 'bye']; // frames that carry the time at which they were sent
@@ -74,6 +78,8 @@ export interface StreamOptions {
 
 export class Stream {
   state: State = { status: 'connecting' };
+  /** The state as the app sees it. */
+  shown = this.state;
   device?: Device;
   /** When the last connection was lost. At first it is the start, since another tab may have had one until then. */
   lostAt = Date.now();
@@ -88,6 +94,11 @@ export class Stream {
   #session = '';
   #deviceDue = false;
   #asleep = false;
+  #background = false;
+  #returning = false; // the stream has left the background, so the next hello has the device's state and the watch list
+  #helloList?: string[]; // the list in this connection's hello, until the node has sent an error that may be about that hello
+  #farewell?: Promise<Done>; // the last one, unless the foreground or a sign-out has replaced it
+  #attempt = 0; // changes when an attempt is given up
   #checked = false; // `check` was called during the present attempt, whose failure may therefore be outdated
   #toldAsleep = false; // the node was last told that the device sleeps
   #token = ''; // the last token that was sent on this connection
@@ -110,7 +121,7 @@ export class Stream {
 
   publish(source: Source, timeout: number): Promise<Done> {
     const asked = this.#requests.add({ type: 'publish', ...onWire(source) }, timeout);
-    this.#pump();
+    this.#sendErrand(asked);
     if (source.source !== 'client') return asked;
     return asked.then((done) => {
       this.device = 'clear' in source ? undefined : source;
@@ -133,14 +144,62 @@ export class Stream {
 
   /** Reports user activity to the node. */
   used(): void {
-    this.#send({ type: 'activity', active: true });
+    if (!this.#background) this.#send({ type: 'activity', active: true });
+  }
+
+  /** Tells the node that the device is Away for `ms`, if there is a device, and closes the connection. It never rejects. */
+  async background(ms: number): Promise<void> {
+    if (this.state.status === 'ended') return;
+    this.#background = true;
+    const replaces = this.#requests.dropFarewell();
+    const hasDevice = this.#requests.leavesDevice ?? !!this.device;
+    const farewell = hasDevice ? this.#requests.add({ type: 'activity', active: false, asleep: true, backgroundMs: ms }, ANSWER) : undefined;
+    this.#farewell = farewell;
+    if (replaces || !this.#socket || !this.#requests.hasErrand) this.#restart();
+    this.#pump();
+    const failure = await farewell?.then(() => undefined, (err: PresenceError) => err);
+    if (!farewell || this.#farewell !== farewell || failure?.code === 'ended') return; // a later call has taken over
+    if (failure) {
+      this.#requests.end(failure);
+      this.#o.on.error(failure);
+    }
+    this.#restart(); // also if errands are left: the node closes this connection
+  }
+
+  /** Ends the background. A connection that waits for the answer to its farewell is not used again. */
+  foreground(): void {
+    if (!this.#background) return;
+    this.#background = false;
+    this.#returning = this.#deviceDue = true;
+    this.#farewell = undefined;
+    this.#requests.dropFarewell();
+    this.#restart();
+  }
+
+  // Closes the connection, and connects at once or rests.
+  #restart(): void {
+    if (this.state.status === 'ended') return;
+    if (this.state.status === 'connected') this.lostAt = Date.now();
+    this.#release()?.close(1000);
+    this.#tries = 0;
+    this.#enter({ status: 'background' });
+    if (this.state.status === 'background' && (!this.#background || this.#requests.hasErrand)) void this.#open();
+  }
+
+  // Sends a request that has been queued. In the background, it gets a connection until it is settled.
+  #sendErrand(asked: Promise<unknown>): void {
+    if (this.state.status === 'background') void this.#open();
+    this.#pump();
+    void asked.catch(() => {}).then(() => {
+      if (this.#background && !this.#requests.hasErrand && this.state.status !== 'background') this.#restart();
+    });
   }
 
   /** Reports that the device is about to sleep or has woken up. Waking up does not count as user activity. */
   sleep(asleep: boolean): void {
     if (asleep === this.#asleep) return;
     this.#asleep = asleep;
-    if (this.state.status === 'connected') this.#tellSleep();
+    if (this.state.status === 'connected' && !this.#background) this.#tellSleep();
     this.#pump();
   }
 
@@ -196,10 +255,12 @@ export class Stream {
    */
   async signOut(): Promise<void> {
     const { status } = this.state;
-    if (status === 'connected' || status === 'connecting') {
-      const told = this.#requests.add({ type: 'bye' }, status === 'connected' ? ANSWER : Infinity).catch(() => {});
-      this.#pump();
-      await told;
+    if (this.#background ? status !== 'ended' && (this.device ?? this.#farewell) : status === 'connected' || status === 'connecting') {
+      const told = this.#requests.add({ type: 'bye' }, status === 'connected' || this.#background ? ANSWER : Infinity);
+      this.#farewell = undefined;
+      if (this.#requests.dropFarewell()) this.#restart();
+      this.#sendErrand(told);
+      await told.catch(() => {});
     }
     this.stop();
   }
@@ -219,20 +280,21 @@ export class Stream {
     this.#timers.clear('retry');
     this.#checked = false;
     this.#enter({ status: 'connecting', error: this.state.error });
-    await this.#dial();
+    if (this.state.status === 'connecting') await this.#dial(); // a listener may have changed it
   }
 
   async #dial(): Promise<void> {
     const { tokens, servers, WebSocket } = this.#o;
+    const attempt = ++this.#attempt;
     let token: string;
     try {
       token = await tokens.get();
     } catch (err) {
-      this.#later(errorOf(err, 'no_token'));
+      if (attempt === this.#attempt) this.#later(errorOf(err, 'no_token'));
       return;
     }
     const down = this.#probe.needed && !(await this.#probe.answers(servers.present));
-    if (this.state.status !== 'connecting') return;
+    if (attempt !== this.#attempt) return;
     if (down) return this.#later(new PresenceError({ code: 'no_answer', message: 'the node does not answer' }));
     this.#probe.tried();
     let socket: WebSocket;
@@ -259,7 +321,15 @@ export class Stream {
     const resume = session ? { session, ack: this.#receiver.seq } : {};
     this.#token = token;
     this.#expiring = false;
-    this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, unstoredList: true, movable: this.#place.asks, changeNotices, ...resume });
+    this.#send({ type: 'hello', token, endpoint, device, lazyAcks: true, unstoredList: true, movable: this.#place.asks, changeNotices, ...resume, ...this.#wishes() });
+  }
+
+  // Returns what a hello says on the way back from the background, so that one round trip is enough.
+  #wishes(): { availability?: string; activity?: string; idleMs?: number; watchList?: string[] } {
+    if (!this.#returning || this.#background) return {};
+    const watchList = (this.#helloList = this.watching.forHello());
+    if (!this.device || this.#asleep || this.#requests.tellsDevice) return { watchList };
+    return { availability: this.device.availability, activity: this.device.activity, idleMs: this.#o.idle(), watchList };
   }
 
   // Continues the attempt after a change of its place. The app sees no change of state.
@@ -278,16 +348,18 @@ export class Stream {
     this.#receiver.inPings = lazyAcks && !!pingAfterMs;
     this.#liveness.announced = welcome;
     this.#requests.connected(watchRate, maxRooms);
-    if (!resumed) {
-      this.#receiver.restart();
-      this.watching.restart();
-    }
+    if (!resumed) this.#receiver.restart();
+    if (welcome.present && this.#helloList) this.watching.taken(this.#helloList);
+    else if (!resumed && this.#helloList) this.watching.confirm();
+    else if (!resumed) this.watching.restart();
     this.#tellQuiet(); // before the device's publish, so that the node stores both in one write
     this.#planCheck('watchdog');
     this.#deviceDue ||= !resumed || this.#toldAsleep || now - this.lostAt > GRACE || this.#o.idle() < now - this.lostAt;
+    if (welcome.present) this.#deviceDue = false;
+    this.#returning = false;
     this.#planRenewal();
     const tenant = TENANT.exec(url)?.[1];
-    if (this.#asleep || this.#toldAsleep) this.#tellSleep(); // before any room is entered
+    if ((this.#asleep || this.#toldAsleep) && !this.#background) this.#tellSleep(); // before any room is entered
     this.#enter({ status: 'connected', resumed, user, userName, tenant, endpoint, server: this.#o.servers.present });
     this.useToken(); // it may have changed since the hello
   }
@@ -355,7 +427,12 @@ export class Stream {
     this.#refusal = err;
     if (id && this.#requests.refused(id, err)) return;
     if (err.code === 'no_session') this.#deviceDue = true;
-    else this.#o.on.error(err);
+    else if (this.#helloList && this.state.status === 'connected') {
+      // A part of the hello may have failed. Requests get answers, and are retried.
+      this.#helloList = undefined;
+      this.#deviceDue = true;
+      this.watching.confirm();
+    } else this.#o.on.error(err);
   }
 
   // Sending.
@@ -371,8 +448,8 @@ export class Stream {
       return this.#pump();
     }
     const listWait = this.#requests.watchWait(now); // plan the watch change as late as possible, so that it includes the newest users
-    if (!listWait) this.#planList();
-    this.#planDevice();
+    if (!listWait && !this.#background) this.#planList();
+    if (!this.#background) this.#planDevice();
     const next = this.#requests.next(now);
     if (typeof next === 'object') {
       this.#send(next);
@@ -414,7 +491,7 @@ export class Stream {
 
   #send(frame: ClientFrame): void {
     if (this.#socket?.readyState !== 1) return;
-    const sentAt = this.#timed && WRITES.includes(frame.type) ? this.#o.clock.next() : undefined;
+    const sentAt = this.#timed && (WRITES.includes(frame.type) || 'backgroundMs' in frame) ? this.#o.clock.next() : undefined;
     const { dataAt } = frame as { dataAt?: number };
     const dataAgeMs = dataAt ? Math.max(0, Math.round(Date.now() - dataAt)) : undefined;
     this.#socket.send(wireJSON({ ...frame, sentAt, dataAt: undefined, dataAgeMs }));
@@ -480,6 +557,11 @@ export class Stream {
       this.#place.failed();
       return this.#redial();
     }
+    if (code === 1000 && reason === 'background') return this.#restart();
+    if (code === 1009 && this.#returning) { // the list is too long for this node's hello
+      this.#returning = false;
+      return this.#redial();
+    }
     const { end, fresh, waitMs = 0, why } = closeCodes[code] ?? { why: 'the connection was lost' };
     const refusal = this.#refusal?.code === reason || !reason ? this.#refusal : undefined;
     const name = refusal?.code ?? nodeErrors.find((known) => known === reason) ?? 'no_answer';
@@ -531,7 +613,11 @@ export class Stream {
     const wait = this.#o.servers.next(this.#tries, atLeast, err.closeCode === 4401 && this.state.status === 'connected');
     if (!roundGoesOn) this.#tries++;
     const reachedNoNode = err.code === 'no_answer' && this.state.status !== 'connected' && !atLeast;
-    const ms = exactly ?? (reachedNoNode && this.#checked ? 0 : wait);
+    if (this.#background && this.state.status !== 'connected' && !roundGoesOn) { // no address is left to try
+      this.#requests.end(err);
+      return this.#restart();
+    }
+    const ms = exactly ?? (reachedNoNode && this.#checked ? 0 : Math.min(wait, this.#background ? ERRAND_AGAIN : Infinity));
     this.#timers.after('retry', ms, () => void this.#open());
     this.#enter({ status: 'waiting', retryAt: Date.now() + ms, error: err });
   }
@@ -540,7 +626,8 @@ export class Stream {
   #release(): WebSocket | undefined {
     const socket = this.#socket;
     this.#socket = undefined;
-    this.#refusal = undefined;
+    this.#attempt++;
+    this.#refusal = this.#helloList = undefined;
     this.#liveness = new Liveness();
     this.#timers.clearAll();
     this.#requests.lost();
@@ -550,7 +637,8 @@ export class Stream {
   #enter(state: State): void {
     const { user, userName, tenant, endpoint } = this.state;
     this.state = { user, userName, tenant, endpoint, ...state };
-    this.#o.on.state(this.state);
+    this.shown = this.#background && state.status !== 'ended' ? { user, userName, tenant, endpoint, status: 'background' } : this.state;
+    if (this.#background || state.status !== 'background') this.#o.on.state(this.shown);
   }
 }
 

@@ -16,6 +16,7 @@ export interface Change {
 export class Watching {
   #wanted = new Set<string>();
   #told = new Set<string>();
+  #unsure = new Set<string>(); // users whom the node may or may not have, since no answer confirms the list of a hello
   #whole = true; // the node's list is unknown, so the next change must replace it
   #under?: Change;
   #settled = false; // the lists were equal at the last comparison; cached because `next` runs after every frame
@@ -26,7 +27,7 @@ export class Watching {
 
   /** Reports whether the node watches the user for this endpoint, or is about to. */
   covers(user: string): boolean {
-    return this.#wanted.has(user) || this.#told.has(user);
+    return this.#wanted.has(user) || this.#told.has(user) || this.#unsure.has(user);
   }
 
   want(users: Iterable<string>): void {
@@ -46,12 +47,39 @@ export class Watching {
     this.#under = undefined;
   }
 
+  /** Returns the whole list for a hello, which a node of 1.1.0 ignores. */
+  forHello(): string[] {
+    for (const user of this.#told) if (!this.#wanted.has(user)) this.#doubt(user);
+    for (const user of this.#wanted) if (!this.#told.has(user)) this.#doubt(user);
+    this.#under = undefined;
+    return [...this.#wanted];
+  }
+
+  /** Called when the node has taken the list of a hello. */
+  taken(users: string[]): void {
+    this.#told = new Set(users);
+    this.#whole = this.#settled = false;
+    for (const user of users) this.#unsure.delete(user);
+  }
+
+  /** Has the users of a hello added again, which changes nothing if the node has them, but gets an answer. */
+  confirm(): void {
+    this.#told.forEach((user) => this.#doubt(user));
+    this.#whole = false;
+  }
+
+  #doubt(user: string): void {
+    this.#told.delete(user);
+    this.#unsure.add(user);
+    this.#settled = false;
+  }
+
   /** Returns the next change to send, or undefined if one is in flight or none is needed. */
   next(): Change | undefined {
     if (this.#under || this.#settled) return undefined;
-    if (this.#whole) this.#told.clear();
+    if (this.#whole) [this.#told, this.#unsure].forEach((users) => users.clear());
     const add = parts([...this.#wanted].filter((user) => !this.#told.has(user)), USERS, CHARACTERS)[0] ?? [];
-    const remove = parts([...this.#told].filter((user) => !this.#wanted.has(user)), USERS, CHARACTERS - add.join().length - 3 * add.length)[0] ?? [];
+    const remove = parts([...this.#told, ...this.#unsure].filter((user) => !this.#wanted.has(user)), USERS, CHARACTERS - add.join().length - 3 * add.length)[0] ?? [];
     this.#settled = !this.#whole && !add.length && !remove.length;
     if (this.#settled) return undefined;
     this.#under = { add, remove, replace: this.#whole };
@@ -65,6 +93,7 @@ export class Watching {
     this.#whole = false;
     for (const user of add) this.#told.add(user);
     for (const user of [...remove, ...refused]) this.#told.delete(user);
+    for (const user of [...add, ...remove]) this.#unsure.delete(user);
     this.drop(refused);
   }
 

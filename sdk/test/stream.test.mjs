@@ -413,3 +413,144 @@ test('says at once what cannot work', async () => {
   const { client } = await scripted();
   for (const user of ['', 'name:', 'bob,carol', 'é'.repeat(128), `x/${ids.bob}`]) assert.throws(() => client.watch(user, () => {}), { code: 'bad_id' });
 });
+
+// A connected phone that watches Bob. A hello with a state is welcomed with `present`, unless the node is `old`.
+async function phone({ old = false, ...options } = {}) {
+  const script = new Script();
+  Object.defineProperty(script, 'welcome', { get: () => ({ session: 's1', resumed: script.resumes, time: Date.now() * 1000, present: !old && !!script.of('hello').at(-1).availability }) });
+  const { client } = await scripted({ present: true, ...options }, script);
+  const errors = [];
+  client.on('error', ({ code }) => errors.push(code));
+  client.watch(ids.bob, () => {});
+  await settle();
+  script.socket.say({ type: 'batch', seq: 1, items: [item(ids.bob, 1)] });
+  await settle();
+  script.frames = script.of('hello');
+  const said = () => script.frames.splice(1).map(({ type, backgroundMs, source }) => (backgroundMs ? 'farewell' : source ?? type));
+  const rests = async () => {
+    await settle();
+    const timers = mock.method(globalThis, 'setTimeout');
+    const sockets = script.sockets.length;
+    await pass(60_000);
+    assert.deepEqual([client.state.status, client.get(ids.bob).stale, timers.mock.callCount(), script.sockets.length], ['background', true, 0, sockets]);
+    assert.ok(script.sockets.every(({ readyState }) => readyState === 3));
+    timers.mock.restore();
+  };
+  return { client, script, errors, said, rests };
+}
+
+test('wakes on a new connection while the answer to the background is under way', async () => {
+  const { client, script, said } = await phone();
+  script.silent = true;
+  const left = client.background(3_600_000);
+  await settle();
+  assert.ok(script.frames.at(-1).sentAt && script.frames.at(-1).backgroundMs === 3_600_000);
+  script.silent = false;
+  client.wake();
+  script.sockets[0].end(1000, 'background');
+  await left;
+  await settle();
+  const { availability, watchList, session } = script.of('hello').at(-1);
+  assert.deepEqual([availability, watchList, session, client.state.status], ['Available', [ids.bob], 's1', 'connected']);
+  assert.deepEqual(said(), ['farewell', 'hello']);
+});
+
+test('opens one socket however often the app comes and goes', async () => {
+  const { client, script } = await phone({ present: false });
+  for (let i = 0; i < 3; i++) {
+    void client.background(1000);
+    client.wake();
+  }
+  await settle();
+  assert.deepEqual(script.sockets.map(({ readyState }) => readyState), [3, 1]);
+  assert.equal(script.of('activity').length, 0);
+});
+
+for (const fault of ['is ignored', 'gets an error', 'is too large']) {
+  test(`says again what was in a hello that ${fault}`, async () => {
+    const { client, script, rests, errors } = await phone({ old: fault !== 'gets an error' });
+    await client.background(1000);
+    await rests();
+    script.silent = fault === 'is too large';
+    client.wake();
+    await settle();
+    script.silent = false;
+    if (fault === 'gets an error') script.socket.say({ type: 'error', code: 'moved', message: '', retryAfterMs: 100 });
+    if (fault === 'is too large') script.socket.end(1009);
+    await settle();
+    assert.deepEqual(script.of('watch').map(({ add }) => add), [[ids.bob]]);
+    assert.deepEqual([script.of('publish').length, errors, client.state.status], [1, [], 'connected']);
+  });
+}
+
+test('tells of the background after earlier publishes, and again after a lost connection', async () => {
+  const { client, script, said, rests } = await phone();
+  script.silent = true;
+  const published = client.publish({ source: 'client', availability: 'Busy', activity: 'Busy' });
+  const left = client.background(60_000);
+  await settle();
+  assert.deepEqual(said(), ['client']);
+  script.silent = false;
+  script.socket.end(1006);
+  await pass(1000);
+  await Promise.all([published, left]);
+  assert.deepEqual(said(), ['hello', 'client', 'farewell']);
+  await rests();
+});
+
+test('rests after one attempt to tell a node that is down', async () => {
+  const { client, script, errors, rests } = await phone();
+  script.up = false;
+  script.socket.end(1006);
+  await pass(20_100);
+  const before = script.sockets.length;
+  await client.background(60_000);
+  assert.deepEqual([script.sockets.length - before, errors], [1, ['no_answer']]);
+  await rests();
+});
+
+test('rests when the node does not answer the background', async () => {
+  const { client, script, errors, rests } = await phone();
+  script.answer = () => ({ type: 'pong' });
+  const left = client.background(60_000);
+  await pass(10_000);
+  await left;
+  assert.deepEqual(errors, ['no_answer']);
+  await rests();
+});
+
+test('in the background, connects only to publish and to sign out', async () => {
+  const { client, script, said, rests } = await phone();
+  await client.background(60_000);
+  client.watch(ids.alice, () => {});
+  client.used();
+  await rests();
+  await client.publish({ source: 'preferred', availability: 'DoNotDisturb' });
+  await rests();
+  assert.equal(script.of('hello').at(-1).availability, undefined);
+  await client.signOut();
+  assert.deepEqual(said(), ['farewell', 'hello', 'preferred', 'hello', 'bye']);
+});
+
+test('a new state ends the background without the old one', async () => {
+  const { client, script, said } = await phone();
+  script.resumes = true;
+  await client.background(60_000);
+  await client.publish({ source: 'client', availability: 'Busy', activity: 'InACall' });
+  await settle();
+  assert.equal(script.of('hello').at(-1).availability, undefined);
+  assert.deepEqual([said(), client.state.status, client.get(ids.bob).stale], [['farewell', 'hello', 'client'], 'connected', undefined]);
+});
+
+test('stops asking for a first token in the background', async () => {
+  const token = mock.fn(() => Promise.reject(new Error('offline')));
+  const { client } = await scripted({ token, present: true });
+  await client.background(60_000);
+  const calls = token.mock.callCount();
+  await pass(60_000);
+  assert.deepEqual([client.state.status, token.mock.callCount()], ['background', calls]);
+  token.mock.mockImplementation(() => tokenFor(3600));
+  client.wake();
+  await pass(100);
+  assert.equal(client.state.status, 'connected');
+});

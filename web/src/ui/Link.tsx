@@ -16,6 +16,7 @@ function linkWords(state: State, connects: number): string {
     case 'connected':
       return t('connected');
     case 'connecting':
+    case 'background':
       return t(connects ? 'reconnecting' : 'connecting');
     case 'waiting':
       return t(connects ? 'connectionLost' : 'noConnectionYet');
