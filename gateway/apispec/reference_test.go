@@ -12,6 +12,10 @@ import (
 	"rollcall/test/testkit"
 )
 
+// commonHeaders stands for the parameters of addCommonParts, which would repeat below every route.
+const commonHeaders = "Every route also reads the headers `traceparent` and `client-request-id`, which the answer repeats, and every write " +
+	"reads `Rollcall-Sent-At`. A key for all tenants names its tenant in the header `Rollcall-Tenant`."
+
 func TestReferenceOfRoutes(t *testing.T) {
 	document := readSources(t)
 	var clients, admin strings.Builder
@@ -26,7 +30,8 @@ func TestReferenceOfRoutes(t *testing.T) {
 			writeOperation(b, document, operation)
 		}
 	}
-	testkit.ReferencePage(t, "routes.md", "# Routes\n\n[The protocol](../protocol.md) explains them, and [the limits](../limits.md) their errors.\n\n## For clients\n"+
+	testkit.ReferencePage(t, "routes.md", "# Routes\n\n[The protocol](../protocol.md) explains them, and [the limits](../limits.md) their errors.\n\n"+
+		commonHeaders+"\n\n## For clients\n"+
 		clients.String()+"\n## On the admin listener\n"+admin.String(), *rewrite)
 }
 

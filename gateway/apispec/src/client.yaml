@@ -112,6 +112,7 @@ paths:
       security: []
       parameters:
         - &client {name: client, in: query, description: The program's name for operators. The default is the User-Agent., schema: {type: string}}
+        - $ref: "#/components/parameters/Tenant"
       responses:
         "101": {description: The connection is a WebSocket now.}
         "400": {description: "The handshake is malformed, or offers only unknown subprotocols.", content: &text {text/plain: {schema: {type: string}}}}
@@ -506,7 +507,7 @@ paths:
         default: {description: The request is refused., content: {application/json: {schema: {$ref: "#/components/schemas/OAuthError"}}}}
 components:
   securitySchemes:
-    accessToken: {type: http, scheme: bearer, bearerFormat: JWT, description: An access token of a configured issuer. It decides tenant and user. With an API key for all tenants the header Rollcall-Tenant names the tenant.}
+    accessToken: {type: http, scheme: bearer, bearerFormat: JWT, description: An access token of a configured issuer. It decides tenant and user. An API key is sent in the same way.}
     adminToken: {type: http, scheme: bearer, description: A token of the node's --admin-token-file or the one in the file local-token of its data directory.}
     ticket: {type: apiKey, in: query, name: ticket, description: A ticket from /v1/ticket.}
   parameters:
@@ -515,6 +516,14 @@ components:
       in: header
       description: The cluster's time at which the write was sent. A delayed write then cannot replace a later one.
       schema: {$ref: "#/components/schemas/Microseconds"}
+    # The build adds the next three to the operations that read them.
+    Tenant:
+      name: Rollcall-Tenant
+      in: header
+      description: The name or GUID of the tenant in which a key for all tenants acts. Any other caller may name only its own.
+      schema: {type: string}
+    RequestId: {name: client-request-id, in: header, description: The caller's own id of the request. The answer repeats it., schema: {type: string}}
+    TraceParent: {name: traceparent, in: header, description: The W3C trace context that the node's spans continue., schema: {type: string}}
     Viewer: {name: viewer, in: query, description: Also explain what this user sees., schema: {type: string}}
     At: {name: at, in: query, description: "A time, such as 2026-11-22T09:00:00Z or 10m ago. The default is now.", schema: {type: string}}
     If: {name: if, in: query, description: "Suppositions, as for rollcall explain --if.", schema: {type: array, maxItems: 16, items: {type: string}}}

@@ -470,7 +470,7 @@ components:
       type: object
       required: [type, endpoint, session, url, resumed, watching, user, pingMs, maxMessage, time]
       properties: {type: {type: string, enum: [welcome]}, <<: *welcome, ignored: *ignored,
-        maxRooms: {type: integer, description: The number of rooms that the connection can be in. Twice as many frames that enter or leave rooms may be sent at once, and that allowance refills in 10 s.},
+        maxRooms: {type: integer, description: "The number of rooms that the connection can be in. Twice as many frames that enter or leave rooms may be sent at once, and that allowance refills in 10 s."},
         watchRate: {type: integer, description: The number of watch frames a second that do not count against the rate of frames.},
         unstoredList: {type: boolean, description: The session's watch list began empty and is not stored.},
         present: {type: boolean, description: The node publishes the `availability` of the hello.},
