@@ -157,7 +157,7 @@ func TestPolicyIsReadAndWritten(t *testing.T) {
 	first := call(t, http.MethodGet, policyURL(n.Admin), n.App(t), "")
 	const usual = `{"version":"A00000000000000000000","org":"","federation":"open","tenants":[],"privacyMode":false,"lastSeen":true,` +
 		`"optIn":false,"mutualHiding":false,"withoutDevice":false,` +
-		`"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT2S","history":"P1D","quotas":{"endpoints":20,` +
+		`"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT2S","history":"P1D","background":"P1D","quotas":{"endpoints":20,` +
 		`"watchesPerEndpoint":1000,"watchers":100000,"coalesceAt":10000,"devicePublishPerMinute":60,"devicePublishBurst":5,` +
 		`"userPublishPerMinute":300,"userPublishBurst":20,"tenantPublishPerUser":20,"targetsPerHour":5000,"targetsPerDay":20000}}`
 	if first.status != http.StatusOK || first.body != usual {

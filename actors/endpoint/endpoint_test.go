@@ -157,11 +157,11 @@ func TestRefusalOfCollapsedStatesRestoresTheStoredSession(t *testing.T) {
 			synctest.Wait()
 		}
 		session := presence.SessionKey("phone")
-		send(session, presence.Session{Availability: presence.Available})
+		send(session, presence.Session{Availability: presence.Available, Leased: true})
 		(<-r.publishes)(&messages.Published{})
 		send(presence.NoteKey, presence.Note{Content: "holds up the queue"})
 		for range 5 {
-			send(session, presence.Session{Availability: presence.Busy})
+			send(session, presence.Session{Availability: presence.Busy, Leased: true})
 		}
 		(<-r.publishes)(&messages.Published{})
 		(<-r.publishes)(&messages.Published{Error: messages.StatusOf(messages.ErrInternal)})

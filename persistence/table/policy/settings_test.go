@@ -44,6 +44,7 @@ func TestEveryFieldBelongsToASetting(t *testing.T) {
 		t.Errorf("got %+v, want %+v", copied, full)
 	}
 	full.Rules.IdleAfter, full.Rules.AwayAfter, full.Grace, full.ChangeInterval, full.History = 1e9, 2e9, 3e9, 4e9, 5e9
+	full.Background = 6e9
 	if stored, err := parse(policyRow(full)); err != nil || !reflect.DeepEqual(stored, full) {
 		t.Errorf("%+v is stored as %+v, %v", full, stored, err)
 	}
