@@ -14,7 +14,7 @@ shown: dict[str, str] = {}
 
 
 def show(item: Frame) -> None:
-    user, state = item.get("userName", item["user"]), f"{item['availability']} {item['activity']}"
+    user, state = item.get("userName") or item["user"], f"{item['availability']} {item['activity']}"
     if shown.get(user) != state:  # each connection begins with all states
         shown[user] = state
         print(user, state, flush=True)

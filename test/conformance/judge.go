@@ -66,6 +66,10 @@ type claim struct {
 	check func() (seen string, ok bool)
 }
 
+func (c claim) within(limit time.Duration) string {
+	return fmt.Sprintf("within %.0f s, %s", limit.Seconds(), c.text)
+}
+
 // end gives the story its verdict, and does not return.
 func (s *stage) end(v verdict) {
 	s.result.verdict = v
@@ -97,7 +101,7 @@ func (s *stage) await(r rule, claims ...claim) {
 
 func (s *stage) awaitWithin(limit time.Duration, r rule, c claim) {
 	if seen, ok := s.comesTrue(limit, c); !ok {
-		s.fail(r, fmt.Sprintf("within %.0f s, %s", limit.Seconds(), c.text), seen)
+		s.fail(r, c.within(limit), seen)
 	}
 }
 
@@ -125,6 +129,8 @@ func (s *stage) hold(d time.Duration, r rule, claims ...claim) {
 		}
 	}
 }
+
+func (s *stage) wait(d time.Duration) { s.hold(d, ruleLines) }
 
 // tick lets a moment pass. It ends the story if the driver cannot go on.
 func (s *stage) tick() {

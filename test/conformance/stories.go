@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"syscall"
 	"time"
 
@@ -91,15 +92,22 @@ func (s *stage) arriveAt(n *node) (first, second *proxy) {
 
 // survives requires that nobody notices a fault: the client comes back, and its device is never shown otherwise, also not when
 // the session of its old connection would end. fault returns when the client can know of it.
-func (s *stage) survives(r rule, fault func()) {
+func (s *stage) survives(fault func()) {
 	unchanged := s.staysSeen()
 	fault()
 	graceEnds := time.Now().Add(usualGrace + noticeTime)
 	s.change("alice", presenting)
-	s.await(r, s.connected())
-	s.await(ruleHello, s.shows(presenting, "alice"))
+	s.awaitAfterReconnect(s.shows(presenting, "alice"))
 	s.hold(time.Until(graceEnds), ruleHello, unchanged)
-	s.goesOn(r)
+	s.goesOn(ruleChanges)
+}
+
+// awaitAfterReconnect waits for what a new connection must bring, and blames the hello only if there is such a connection.
+func (s *stage) awaitAfterReconnect(c claim) {
+	if seen, ok := s.comesTrue(patience, c); !ok {
+		s.hold(0, ruleReconnect, s.connected())
+		s.fail(ruleHello, c.within(patience), seen)
+	}
 }
 
 // goesOn requires that changes pass in both directions.
@@ -179,8 +187,7 @@ func burst(s *stage) {
 func longList(s *stage) {
 	first, _ := s.arriveAt(s.cluster.gateway)
 	many := crowd(999)
-	list := append(append(many[:500:500], "8:orgid:not an id"), many[500:]...)
-	s.watch(list...)
+	s.watch(slices.Concat(many[:500], []string{"8:orgid:not an id"}, many[500:])...)
 	s.await(ruleBatches, s.shows(offline, many...))
 
 	s.takeDown(first)
@@ -188,7 +195,7 @@ func longList(s *stage) {
 	for _, user := range some {
 		s.change(user, busy)
 	}
-	s.await(ruleHello, s.shows(busy, some...))
+	s.awaitAfterReconnect(s.shows(busy, some...))
 }
 
 func changedList(s *stage) {
@@ -222,14 +229,15 @@ func device(s *stage) {
 }
 
 func rate(s *stage) {
+	s.setPolicy(func(p *client.Policy) { // so slow that no delay of a busy machine lets the last publish through
+		p.Quotas["devicePublishPerMinute"] = 10
+		p.Quotas["devicePublishBurst"] = 1
+	})
 	s.arrive()
-	for range 4 { // a device may publish five times at once
-		s.publish(available)
-		s.publish(busy)
-	}
+	s.publish(available)
 	s.publish(presenting)
 	s.await(ruleErrors, s.seenAs(presenting))
-	s.hold(stillTime, ruleErrors, s.staysSeen()) // no refused state comes late
+	s.hold(8*time.Second, ruleErrors, s.staysSeen()) // the refused state does not come at the next turn
 }
 
 func activity(s *stage) {
@@ -256,7 +264,7 @@ func idle(s *stage) {
 	faded := s.staysSeen()
 	s.takeDown(first)
 	s.change("alice", presenting)
-	s.await(ruleReconnect, s.shows(presenting, "alice"))
+	s.awaitAfterReconnect(s.shows(presenting, "alice"))
 	s.hold(stillTime, ruleHello, faded)
 }
 
@@ -264,7 +272,7 @@ func idle(s *stage) {
 
 func cut(s *stage) {
 	s.arrive()
-	s.survives(ruleReconnect, func() { s.cut(s.addresses[0]) })
+	s.survives(func() { s.cut(s.addresses[0]) })
 }
 
 func outage(s *stage) {
@@ -318,13 +326,13 @@ func deadAddress(s *stage) {
 
 func hang(s *stage) {
 	first, _ := s.arriveAt(s.cluster.gateway)
-	s.survives(ruleReconnect, func() { s.loses(rulePings, func() { first.set(hanging) }) })
+	s.survives(func() { s.loses(rulePings, func() { first.set(hanging) }) })
 }
 
 func kill(s *stage) {
 	n := s.ownGateway()
 	s.arriveAt(n)
-	s.survives(ruleReconnect, func() {
+	s.survives(func() {
 		s.log.add("the node is killed")
 		n.Kill()
 	})
@@ -333,7 +341,7 @@ func kill(s *stage) {
 func drain(s *stage) {
 	n := s.ownGateway()
 	s.arriveAt(n)
-	s.survives(ruleReconnect, func() {
+	s.survives(func() {
 		s.log.add("the node shuts down")
 		s.must(n.Signal(syscall.SIGTERM))
 		s.must(n.Wait(startTime))
@@ -347,12 +355,12 @@ func tokenExpiry(s *stage) {
 	s.setTokenLife(life)
 	s.arrive()
 	s.setTokenLife(time.Hour)
-	s.survives(ruleReconnect, func() { s.hold(life, ruleReconnect) })
+	s.survives(func() { s.wait(life) })
 }
 
 func tokenWithdrawn(s *stage) {
 	s.arrive()
-	s.survives(ruleReconnect, func() {
+	s.survives(func() {
 		s.loses(ruleStale, func() {
 			s.log.add("the backend withdraws the token")
 			s.step(func(ctx context.Context) error { return s.backend.Withdraw(ctx, me) })
@@ -438,7 +446,7 @@ func backgroundOffline(s *stage) {
 	s.send(command{Do: "background", Seconds: 3600})
 	s.hold(time.Second, ruleStale, s.stale())
 	s.addresses[0].set(passing)
-	s.hold(10*time.Second, ruleBackground) // the client may connect once more, to say where it is
+	s.wait(10 * time.Second) // the client may connect once more, to say where it is
 	s.await(ruleBackground, s.seenAs(away, offline), s.noSocket())
 	s.send(command{Do: "foreground"})
 	s.await(ruleBackground, s.seenAs(inACall))
@@ -483,7 +491,7 @@ func (s *stage) heldChange() state {
 	for i, deadline := 0, time.Now().Add(patience); time.Now().Before(deadline); i++ {
 		next := turns[i%len(turns)]
 		s.change("alice", next)
-		s.hold(2*time.Second, ruleQuiet)
+		s.wait(2 * time.Second)
 		if _, arrived := s.shows(next, "alice").check(); !arrived {
 			return next
 		}
