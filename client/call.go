@@ -34,7 +34,7 @@ type call struct {
 	user   string  // id of the user that a sent publish names; empty if it names none
 	answer *answer // received, but not acted on until earlier calls that overlap are answered
 
-	retries int   // number of resends because the user had moved to another node
+	retries int   // number of resends because the user had moved to another node, or for the rate
 	skipped error // see answer.skipped
 	holds   bool  // later calls must wait while this one is postponed
 }
@@ -298,7 +298,8 @@ func retryIn(err error, retries int) time.Duration {
 }
 
 // again schedules a retry of a refused call and reports whether it did. Calls that the client made itself are retried
-// whenever waiting can help; other calls only if the user has moved to another node. c.mu must be held.
+// whenever waiting can help; other calls only if the user has moved to another node, or see waitsForRate. c.mu must be
+// held.
 func (c *Client) again(k *call, err error, now time.Time) bool {
 	if err == nil {
 		return false
@@ -312,7 +313,7 @@ func (c *Client) again(k *call, err error, now time.Time) bool {
 		return false
 	case k.link:
 		k.holds = (k.frame.GetWatch() != nil || k.frame.GetLeaveRoom() != nil) && wait <= connstate.MaxBackoff
-	case errors.Is(err, messages.ErrMoved) && k.retries < maxRetries:
+	case (errors.Is(err, messages.ErrMoved) || c.waitsForRate(k, err)) && k.retries < maxRetries:
 		wait, k.holds = retryIn(err, k.retries), true
 		if k.retries++; k.tellsDevice() {
 			c.repeatSleep()
@@ -325,6 +326,17 @@ func (c *Client) again(k *call, err error, now time.Time) bool {
 		c.queue.repeatAfter(k)
 	}
 	return true
+}
+
+// waitsForRate reports whether k has the device's newest state and has only come a little too early. Without a retry, others
+// would see an older state until the next publish. c.mu must be held.
+func (c *Client) waitsForRate(k *call, err error) bool {
+	if !errors.Is(err, messages.ErrPublishRate) || messages.ErrorOf(err).RetryAfter > connstate.MaxBackoff {
+		return false
+	}
+	later := c.queue.calls[slices.Index(c.queue.calls, k)+1:]
+	replaced := slices.ContainsFunc(later, func(x *call) bool { return !x.link && k.overlaps(x) })
+	return k.isFarewell() || k.tellsDevice() && !replaced
 }
 
 // skipRefused requeues a watch request without the users who caused its refusal. It reports false if the node named

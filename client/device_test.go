@@ -105,10 +105,12 @@ func TestLatestDeviceStateIsKept(t *testing.T) {
 		"done late":                  {want: presence.DoNotDisturb},
 		"never answered":             {silent: true, want: presence.DoNotDisturb},
 		"outcome not known":          {answered: messages.ErrUnconfirmed, want: presence.DoNotDisturb},
-		"refused late":               {answered: messages.ErrPublishRate, want: presence.Available},
+		"refused late":               {answered: messages.ErrForbidden, want: presence.Available},
+		"too early":                  {answered: messages.ErrPublishRate.After(2 * time.Second), want: presence.DoNotDisturb},
+		"far too early":              {answered: messages.ErrPublishRate.After(time.Minute), want: presence.Available},
 		"taken back, done late":      {cleared: true},
 		"taken back, never answered": {cleared: true, silent: true},
-		"taken back, refused late":   {cleared: true, answered: messages.ErrPublishRate, want: presence.Available},
+		"taken back, refused late":   {cleared: true, answered: messages.ErrForbidden, want: presence.Available},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -190,5 +192,27 @@ func TestOnlyTheLatestDeviceStateIsQueuedWhileDisconnected(t *testing.T) {
 		if err := watch(); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+func TestOnlyTheNewestDeviceStateWaitsForTheRate(t *testing.T) {
+	withPhone(t, func(t *testing.T, p *phone) {
+		older := p.publish(client.Device{Availability: presence.Away})
+		newer := p.publish(client.Device{Availability: presence.Available})
+		first, second := p.peer.read(), p.peer.read()
+		refused := time.Now()
+		p.peer.fail(first.Id, messages.ErrPublishRate)
+		p.peer.fail(second.Id, messages.ErrPublishRate)
+		p.peer.done(p.peer.said(presence.Available, false).Id, &messages.Done{})
+		at(t, refused, time.Second, "with its state")
+		if err := older(); !errors.Is(err, messages.ErrPublishRate) {
+			t.Errorf("the older state has ended with %v", err)
+		}
+		testkit.Must(t, newer())
+
+		left := p.leave()
+		p.peer.fail(p.farewell(), messages.ErrPublishRate)
+		p.peer.done(p.farewell(), &messages.Done{})
+		testkit.Must(t, left())
 	})
 }

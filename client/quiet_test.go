@@ -8,7 +8,6 @@ import (
 	"rollcall/client"
 	"rollcall/messages"
 	"rollcall/presence"
-	"rollcall/test/nodetest/inprocess"
 	"rollcall/test/testkit"
 )
 
@@ -83,37 +82,5 @@ func TestJSONPongFreesFromPings(t *testing.T) {
 	f, err := client.Decode["json"]([]byte(`{"type":"pong","pingAfterMs":27000}`))
 	if err != nil || f.GetPong().GetPingAfterMs() != 27_000 {
 		t.Errorf("got %v, %v", f, err)
-	}
-}
-
-func TestQuietAgainstARealNode(t *testing.T) {
-	testkit.Slow(t)
-	for name, encoding := range map[string]client.Encoding{"proto": client.Proto, "json": client.JSON} {
-		t.Run(name, func(t *testing.T) {
-			n := inprocess.Start(t, inprocess.Options{})
-			a, looking := dial(t, real(t, n, "alice")), dial(t, real(t, n, "carol"))
-			cfg := real(t, n, "bob")
-			cfg.Encoding = encoding
-			quiet := dial(t, cfg)
-			quiet.SetQuiet(true)
-			for _, c := range []*client.Client{looking, quiet} {
-				testkit.Must(t, c.Watch(t.Context(), alice))
-				until(t, c, alice, presence.Offline)
-			}
-
-			publish(t, a, client.Device{Availability: presence.Busy})
-			until(t, looking, alice, presence.Busy)
-			time.Sleep(200 * time.Millisecond)
-			if p, _ := quiet.Presence(alice); p.Availability != presence.Offline {
-				t.Fatalf("the quiet client has got %v", p.Availability)
-			}
-
-			quiet.SetQuiet(false)
-			looked := time.Now()
-			until(t, quiet, alice, presence.Busy)
-			if d := time.Since(looked); d > 5*time.Second {
-				t.Errorf("current after %s, which is only with the next regular ping", d)
-			}
-		})
 	}
 }

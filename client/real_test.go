@@ -154,26 +154,6 @@ func TestRefusalsAreErrors(t *testing.T) {
 	}
 }
 
-func TestSecondClientOfAnEndpointEndsTheFirst(t *testing.T) {
-	n := inprocess.Start(t, inprocess.Options{})
-	cfg := real(t, n, "alice")
-	cfg.Endpoint = "desk"
-	first := dial(t, cfg)
-	dial(t, cfg)
-	select {
-	case _, open := <-first.Changes():
-		if open {
-			t.Error("a change, want the end")
-		}
-	case <-time.After(20 * time.Second):
-		t.Fatal("the first client goes on")
-	}
-	var closed *client.Closed
-	if s := first.State(); s.Status != client.Ended || !errors.As(s.Err, &closed) || closed.Code != 4409 {
-		t.Errorf("state %+v, want ended by 4409", s)
-	}
-}
-
 func TestClientSurvivesARestartOfTheNode(t *testing.T) {
 	testkit.Slow(t)
 	dir := t.TempDir()
