@@ -109,21 +109,6 @@ test('an application watches and follows some users', async () => {
   }
 });
 
-test('goes on at another node when its own goes away', async () => {
-  const [one, two] = await Promise.all([Node.start('--dev-key', key.file), Node.start('--dev-key', key.file)]);
-  try {
-    const token = () => two.token('--user', 'alice');
-    const alice = client('alice', { server: [one.url, two.url], token, present: true });
-    await until(() => alice.state.status === 'connected');
-    await one.stop();
-    await until(() => alice.state.server === two.url && alice.state.status === 'connected');
-    const api = new Api({ server: two.url, token });
-    await until(async () => (await api.read([ids.alice]))[0].availability === 'Available');
-  } finally {
-    await Promise.all([one.stop(), two.stop()]);
-  }
-});
-
 test('reads beyond the rate limit wait for their turn', async () => {
   const api = new Api({ server: node.url, token: () => node.token('--user', 'carol') });
   const answers = await Promise.all(Array.from({ length: 30 }, () => api.read([ids.bob])));

@@ -32,7 +32,7 @@ func TestOtherClientsConform(t *testing.T) {
 		},
 		"typescript": func(t *testing.T) options {
 			node := testkit.Program(t, "node")
-			build(t, node, filepath.Join(testkit.Root(t), "sdk", "build.mjs"))
+			build(t, testkit.Program(t, "npm"), "--prefix", filepath.Join(testkit.Root(t), "sdk"), "run", "build")
 			return options{command: []string{node, "drivers/typescript.mts"}, need: optionalParts}
 		},
 		"python": func(t *testing.T) options {

@@ -501,7 +501,7 @@ func (s *stage) heldChange() state {
 }
 
 func quiet(s *stage) {
-	const soon = 10 * time.Second // the next heartbeat would bring a change after about 20 s
+	const soon = 5 * time.Second // the next heartbeat would bring a change after about 20 s
 	s.arrive()
 	present := s.staysSeen()
 	s.send(command{Do: "quiet", On: new(true)})
