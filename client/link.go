@@ -322,7 +322,7 @@ func (c *Client) receive(b *messages.Batch, now time.Time) {
 			continue
 		}
 		p := shown(it, now)
-		p.UserName = cmp.Or(u.name, p.UserName) // the node forgets names when the connection ends
+		p.UserName = cmp.Or(u.name, p.UserName) // a stored list has no names
 		c.list.latest[it.User] = p
 		c.feed.put(p)
 	}

@@ -8,9 +8,12 @@ import (
 	"time"
 
 	"rollcall/actors/online"
+	"rollcall/directory"
+	"rollcall/gateway/auth/devissuer"
 	"rollcall/gateway/front"
 	"rollcall/presence"
 	"rollcall/test/nodetest/inprocess"
+	"rollcall/test/testkit"
 )
 
 // wish says hello as an available phone that watches users.
@@ -158,4 +161,34 @@ func TestAClientThatNeverAcknowledgesIsTold(t *testing.T) {
 		}
 	}
 	t.Error("no error came")
+}
+
+func TestNamesOutlastAResume(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	bob := presence.UserID{Tenant: devissuer.HomeTenant, MRI: inprocess.MRI(t, "bob")}
+	_, err := n.Front.Directory.Apply(t.Context(), bob.Tenant, directory.Change{People: []directory.Person{{User: bob, Mail: "bob@example.com", Source: directory.CSV}}})
+	testkit.Must(t, err)
+	first := connect(t, n, "alice", "e")
+	first.watch(1, "bob@example.com")
+	last := first.until("the first state", func(m message) bool { return len(m.Items) > 0 })
+
+	second := resume(t, n, map[string]any{"token": n.User(t, "alice"), "endpoint": "e", "session": first.welcome.Session, "ack": last.Seq})
+	connect(t, n, "bob", "e").publish(1, "Busy", "Busy")
+	if item := second.sees(bob.MRI, "Busy"); item.UserName != "bob@example.com" {
+		t.Errorf("got %+v", item)
+	}
+}
+
+func TestAFullListIsReportedWithoutAnID(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	policy := presence.DefaultPolicy(devissuer.HomeTenant)
+	policy.Quotas.WatchesPerEndpoint = 1
+	_, err := n.Front.Actors.SetPolicy(t.Context(), policy)
+	testkit.Must(t, err)
+	c := wish(t, n, "alice", message{}, 0, inprocess.MRI(t, "bob"), inprocess.MRI(t, "carol"))
+	if m := c.until("an error", isError); m.Code != "subscription_limit" || len(m.Users) != 1 {
+		t.Errorf("got %+v", m)
+	}
 }
