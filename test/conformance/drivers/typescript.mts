@@ -2,7 +2,7 @@
 // would do, and makes up for nothing that the SDK lacks.
 
 import { createInterface } from 'node:readline';
-import { connect, type Client, type DeviceKind, type DeviceState } from '../../../sdk/dist/index.js';
+import { connect, type Client, type Device, type DeviceKind } from '../../../sdk/dist/index.js';
 import { enterRoom, type Room } from '../../../sdk/dist/rooms.js';
 
 interface Connect {
@@ -14,7 +14,7 @@ interface Connect {
 }
 
 type Command =
-  | ({ do: 'publish' } & DeviceState)
+  | ({ do: 'publish' } & Pick<Device, 'availability' | 'activity'>)
   | { do: 'watch'; users: string[] }
   | { do: 'used' | 'foreground' | 'signOut' }
   | { do: 'background'; seconds: number }
@@ -56,7 +56,7 @@ async function obey(client: Client, command: Command): Promise<unknown> {
   switch (command.do) {
     case 'publish': {
       const { availability, activity } = command;
-      return client.publish({ source: 'client', ...({ availability, activity } as DeviceState) });
+      return client.publish({ source: 'client', availability, activity } as Device);
     }
     case 'watch':
       return watch(client, new Set(command.users));
