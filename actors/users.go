@@ -48,12 +48,12 @@ func (s *System) Read(ctx context.Context, viewer, u presence.UserID) (write.Sna
 // ReadMany reads users concurrently and returns their snapshots in the same order. A user whose owner
 // does not answer in time is PresenceUnknown. ReadMany returns an error only if no owner answers.
 func (s *System) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]write.Snapshot, error) {
-	return s.users.ReadMany(ctx, viewer, users, false)
+	return s.users.ReadMany(ctx, viewer, users, write.Extras{})
 }
 
-// ReadTimes is like ReadMany, but also sets Since and FreeAt.
-func (s *System) ReadTimes(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]write.Snapshot, error) {
-	return s.users.ReadMany(ctx, viewer, users, true)
+// ReadWith is like ReadMany, but also sets the selected parts of the snapshots.
+func (s *System) ReadWith(ctx context.Context, viewer presence.UserID, users []presence.UserID, extras write.Extras) ([]write.Snapshot, error) {
+	return s.users.ReadMany(ctx, viewer, users, extras)
 }
 
 // Hiding reports whether the viewer sees nobody else because of the tenant's mutual hiding.

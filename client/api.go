@@ -113,6 +113,21 @@ type userList struct {
 // Read returns the presence of the given users, in the same order. It accepts any number of users, in the forms that
 // [Client.Watch] accepts.
 func (a *API) Read(ctx context.Context, users ...string) ([]Presence, error) {
+	items, err := a.readItems(ctx, "/v1/presence", users)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]Presence, len(items))
+	for i := range items {
+		if all[i], err = items[i].presence(); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// readItems reads users at a path of the route /v1/presence.
+func (a *API) readItems(ctx context.Context, path string, users []string) ([]answeredItem, error) {
 	texts := make([]string, len(users))
 	for i, user := range users {
 		u, err := parseUser(user, anyTenant)
@@ -121,18 +136,11 @@ func (a *API) Read(ctx context.Context, users ...string) ([]Presence, error) {
 		}
 		texts[i] = u.text
 	}
-	items, err := a.items(ctx, "/v1/presence", texts)
+	items, err := a.items(ctx, path, texts)
 	if err != nil {
 		return nil, fmt.Errorf("read presence: %w", err)
 	}
-	all := make([]Presence, len(items))
-	for i := range items {
-		if all[i], err = presenceOf(&items[i].ItemJSON); err != nil {
-			return nil, err
-		}
-		all[i].Unknown = items[i].Unknown
-	}
-	return all, nil
+	return items, nil
 }
 
 // Blocked returns the ids of the users that the token's user has blocked. See [API.IDs].

@@ -121,7 +121,14 @@ func (a *API) IDs(ctx context.Context, users ...string) ([]string, error) {
 // answeredItem is one item in the response to a request with a list of users.
 type answeredItem struct {
 	messages.ItemJSON
+	messages.DevicesJSON
 	Unknown bool
+}
+
+func (it *answeredItem) presence() (Presence, error) {
+	p, err := presenceOf(&it.ItemJSON)
+	p.Unknown = it.Unknown
+	return p, err
 }
 
 // items posts users to a route that returns one item per user. It splits long lists into several requests.

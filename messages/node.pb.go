@@ -75,7 +75,7 @@ func (x TicketUse_Operation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TicketUse_Operation.Descriptor instead.
 func (TicketUse_Operation) EnumDescriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{46, 0}
+	return file_node_proto_rawDescGZIP(), []int{48, 0}
 }
 
 // Status is an error. Every API maps its code to a response through one table.
@@ -461,7 +461,8 @@ func (x *Published) GetSignedOut() bool {
 type Read struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Viewer        *User                  `protobuf:"bytes,1,opt,name=viewer,proto3" json:"viewer,omitempty"`
-	Times         bool                   `protobuf:"varint,140,opt,name=times,proto3" json:"times,omitempty"` // asks for Presence.since and Presence.free_at
+	Times         bool                   `protobuf:"varint,140,opt,name=times,proto3" json:"times,omitempty"`   // asks for Presence.since and Presence.free_at
+	Devices       bool                   `protobuf:"varint,2,opt,name=devices,proto3" json:"devices,omitempty"` // asks for Presence.devices; the gateway has checked the viewer's permission
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -510,6 +511,13 @@ func (x *Read) GetTimes() bool {
 	return false
 }
 
+func (x *Read) GetDevices() bool {
+	if x != nil {
+		return x.Devices
+	}
+	return false
+}
+
 type Presence struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Error         *Status                `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -520,6 +528,7 @@ type Presence struct {
 	FreeAt        int64                  `protobuf:"varint,141,opt,name=free_at,json=freeAt,proto3" json:"free_at,omitempty"`                      // Unix ms
 	LocationUntil int64                  `protobuf:"varint,180,opt,name=location_until,json=locationUntil,proto3" json:"location_until,omitempty"` // Unix ms; for the user only
 	TimeZone      string                 `protobuf:"bytes,181,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`                 // of the working hours
+	Devices       *Devices               `protobuf:"bytes,5,opt,name=devices,proto3" json:"devices,omitempty"`                                     // not set if the viewer may know nothing, or by a node of release 1.1.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -610,6 +619,150 @@ func (x *Presence) GetTimeZone() string {
 	return ""
 }
 
+func (x *Presence) GetDevices() *Devices {
+	if x != nil {
+		return x.Devices
+	}
+	return nil
+}
+
+// Devices is a presence.Devices.
+type Devices struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	ChosenAvailability uint32                 `protobuf:"varint,1,opt,name=chosen_availability,json=chosenAvailability,proto3" json:"chosen_availability,omitempty"` // 0 if no chosen status is in force
+	ChosenActivity     uint32                 `protobuf:"varint,2,opt,name=chosen_activity,json=chosenActivity,proto3" json:"chosen_activity,omitempty"`
+	ChosenUntil        int64                  `protobuf:"varint,3,opt,name=chosen_until,json=chosenUntil,proto3" json:"chosen_until,omitempty"` // Unix ms
+	Kinds              []*DeviceUse           `protobuf:"bytes,4,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *Devices) Reset() {
+	*x = Devices{}
+	mi := &file_node_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Devices) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Devices) ProtoMessage() {}
+
+func (x *Devices) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Devices.ProtoReflect.Descriptor instead.
+func (*Devices) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Devices) GetChosenAvailability() uint32 {
+	if x != nil {
+		return x.ChosenAvailability
+	}
+	return 0
+}
+
+func (x *Devices) GetChosenActivity() uint32 {
+	if x != nil {
+		return x.ChosenActivity
+	}
+	return 0
+}
+
+func (x *Devices) GetChosenUntil() int64 {
+	if x != nil {
+		return x.ChosenUntil
+	}
+	return 0
+}
+
+func (x *Devices) GetKinds() []*DeviceUse {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
+type DeviceUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Device        uint32                 `protobuf:"varint,1,opt,name=device,proto3" json:"device,omitempty"`
+	Connected     bool                   `protobuf:"varint,2,opt,name=connected,proto3" json:"connected,omitempty"`
+	Availability  uint32                 `protobuf:"varint,3,opt,name=availability,proto3" json:"availability,omitempty"`
+	LastActive    int64                  `protobuf:"varint,4,opt,name=last_active,json=lastActive,proto3" json:"last_active,omitempty"` // Unix ms
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeviceUse) Reset() {
+	*x = DeviceUse{}
+	mi := &file_node_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeviceUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeviceUse) ProtoMessage() {}
+
+func (x *DeviceUse) ProtoReflect() protoreflect.Message {
+	mi := &file_node_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeviceUse.ProtoReflect.Descriptor instead.
+func (*DeviceUse) Descriptor() ([]byte, []int) {
+	return file_node_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DeviceUse) GetDevice() uint32 {
+	if x != nil {
+		return x.Device
+	}
+	return 0
+}
+
+func (x *DeviceUse) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
+func (x *DeviceUse) GetAvailability() uint32 {
+	if x != nil {
+		return x.Availability
+	}
+	return 0
+}
+
+func (x *DeviceUse) GetLastActive() int64 {
+	if x != nil {
+		return x.LastActive
+	}
+	return 0
+}
+
 // Reads asks a node for several users whom it serves. It answers with Presences.
 type Reads struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -621,7 +774,7 @@ type Reads struct {
 
 func (x *Reads) Reset() {
 	*x = Reads{}
-	mi := &file_node_proto_msgTypes[6]
+	mi := &file_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +786,7 @@ func (x *Reads) String() string {
 func (*Reads) ProtoMessage() {}
 
 func (x *Reads) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[6]
+	mi := &file_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +799,7 @@ func (x *Reads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reads.ProtoReflect.Descriptor instead.
 func (*Reads) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{6}
+	return file_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Reads) GetRead() *Read {
@@ -672,7 +825,7 @@ type Presences struct {
 
 func (x *Presences) Reset() {
 	*x = Presences{}
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -684,7 +837,7 @@ func (x *Presences) String() string {
 func (*Presences) ProtoMessage() {}
 
 func (x *Presences) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -697,7 +850,7 @@ func (x *Presences) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presences.ProtoReflect.Descriptor instead.
 func (*Presences) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{7}
+	return file_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Presences) GetItems() []*Presence {
@@ -727,7 +880,7 @@ type Subscribe struct {
 
 func (x *Subscribe) Reset() {
 	*x = Subscribe{}
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +892,7 @@ func (x *Subscribe) String() string {
 func (*Subscribe) ProtoMessage() {}
 
 func (x *Subscribe) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +905,7 @@ func (x *Subscribe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
 func (*Subscribe) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{8}
+	return file_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Subscribe) GetEndpoint() string {
@@ -840,7 +993,7 @@ type Subscribed struct {
 
 func (x *Subscribed) Reset() {
 	*x = Subscribed{}
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +1005,7 @@ func (x *Subscribed) String() string {
 func (*Subscribed) ProtoMessage() {}
 
 func (x *Subscribed) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +1018,7 @@ func (x *Subscribed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscribed.ProtoReflect.Descriptor instead.
 func (*Subscribed) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{9}
+	return file_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Subscribed) GetError() *Status {
@@ -928,7 +1081,7 @@ type KeepSubscription struct {
 
 func (x *KeepSubscription) Reset() {
 	*x = KeepSubscription{}
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1093,7 @@ func (x *KeepSubscription) String() string {
 func (*KeepSubscription) ProtoMessage() {}
 
 func (x *KeepSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1106,7 @@ func (x *KeepSubscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepSubscription.ProtoReflect.Descriptor instead.
 func (*KeepSubscription) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{10}
+	return file_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *KeepSubscription) GetElement() *Element {
@@ -987,7 +1140,7 @@ type RenewSubscription struct {
 
 func (x *RenewSubscription) Reset() {
 	*x = RenewSubscription{}
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1152,7 @@ func (x *RenewSubscription) String() string {
 func (*RenewSubscription) ProtoMessage() {}
 
 func (x *RenewSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1165,7 @@ func (x *RenewSubscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewSubscription.ProtoReflect.Descriptor instead.
 func (*RenewSubscription) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{11}
+	return file_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RenewSubscription) GetId() string {
@@ -1080,7 +1233,7 @@ type ListSubscriptions struct {
 
 func (x *ListSubscriptions) Reset() {
 	*x = ListSubscriptions{}
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1245,7 @@ func (x *ListSubscriptions) String() string {
 func (*ListSubscriptions) ProtoMessage() {}
 
 func (x *ListSubscriptions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1258,7 @@ func (x *ListSubscriptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSubscriptions.ProtoReflect.Descriptor instead.
 func (*ListSubscriptions) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{12}
+	return file_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListSubscriptions) GetAfter() string {
@@ -1127,7 +1280,7 @@ type Subscriptions struct {
 
 func (x *Subscriptions) Reset() {
 	*x = Subscriptions{}
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1292,7 @@ func (x *Subscriptions) String() string {
 func (*Subscriptions) ProtoMessage() {}
 
 func (x *Subscriptions) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[13]
+	mi := &file_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1305,7 @@ func (x *Subscriptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscriptions.ProtoReflect.Descriptor instead.
 func (*Subscriptions) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{13}
+	return file_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Subscriptions) GetError() *Status {
@@ -1188,7 +1341,7 @@ type ReleaseSubscription struct {
 
 func (x *ReleaseSubscription) Reset() {
 	*x = ReleaseSubscription{}
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1200,7 +1353,7 @@ func (x *ReleaseSubscription) String() string {
 func (*ReleaseSubscription) ProtoMessage() {}
 
 func (x *ReleaseSubscription) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[14]
+	mi := &file_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1213,7 +1366,7 @@ func (x *ReleaseSubscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSubscription.ProtoReflect.Descriptor instead.
 func (*ReleaseSubscription) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{14}
+	return file_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReleaseSubscription) GetUser() *User {
@@ -1247,7 +1400,7 @@ type Register struct {
 
 func (x *Register) Reset() {
 	*x = Register{}
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1412,7 @@ func (x *Register) String() string {
 func (*Register) ProtoMessage() {}
 
 func (x *Register) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[15]
+	mi := &file_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1425,7 @@ func (x *Register) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Register.ProtoReflect.Descriptor instead.
 func (*Register) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{15}
+	return file_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Register) GetViewer() *User {
@@ -1338,7 +1491,7 @@ type Registers struct {
 
 func (x *Registers) Reset() {
 	*x = Registers{}
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1503,7 @@ func (x *Registers) String() string {
 func (*Registers) ProtoMessage() {}
 
 func (x *Registers) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[16]
+	mi := &file_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1516,7 @@ func (x *Registers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registers.ProtoReflect.Descriptor instead.
 func (*Registers) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{16}
+	return file_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Registers) GetViewer() *User {
@@ -1415,7 +1568,7 @@ type Wanted struct {
 
 func (x *Wanted) Reset() {
 	*x = Wanted{}
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1427,7 +1580,7 @@ func (x *Wanted) String() string {
 func (*Wanted) ProtoMessage() {}
 
 func (x *Wanted) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[17]
+	mi := &file_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1440,7 +1593,7 @@ func (x *Wanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wanted.ProtoReflect.Descriptor instead.
 func (*Wanted) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{17}
+	return file_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Wanted) GetUser() *User {
@@ -1488,7 +1641,7 @@ type Unregister struct {
 
 func (x *Unregister) Reset() {
 	*x = Unregister{}
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1500,7 +1653,7 @@ func (x *Unregister) String() string {
 func (*Unregister) ProtoMessage() {}
 
 func (x *Unregister) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[18]
+	mi := &file_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1513,7 +1666,7 @@ func (x *Unregister) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unregister.ProtoReflect.Descriptor instead.
 func (*Unregister) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{18}
+	return file_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Unregister) GetGateway() string {
@@ -1540,7 +1693,7 @@ type Recheck struct {
 
 func (x *Recheck) Reset() {
 	*x = Recheck{}
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1552,7 +1705,7 @@ func (x *Recheck) String() string {
 func (*Recheck) ProtoMessage() {}
 
 func (x *Recheck) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[19]
+	mi := &file_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1565,7 +1718,7 @@ func (x *Recheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recheck.ProtoReflect.Descriptor instead.
 func (*Recheck) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{19}
+	return file_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Recheck) GetTenant() []byte {
@@ -1585,7 +1738,7 @@ type ListBlocks struct {
 
 func (x *ListBlocks) Reset() {
 	*x = ListBlocks{}
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1597,7 +1750,7 @@ func (x *ListBlocks) String() string {
 func (*ListBlocks) ProtoMessage() {}
 
 func (x *ListBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1610,7 +1763,7 @@ func (x *ListBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBlocks.ProtoReflect.Descriptor instead.
 func (*ListBlocks) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{20}
+	return file_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListBlocks) GetPages() bool {
@@ -1638,7 +1791,7 @@ type Blocks struct {
 
 func (x *Blocks) Reset() {
 	*x = Blocks{}
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1803,7 @@ func (x *Blocks) String() string {
 func (*Blocks) ProtoMessage() {}
 
 func (x *Blocks) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1816,7 @@ func (x *Blocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Blocks.ProtoReflect.Descriptor instead.
 func (*Blocks) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{21}
+	return file_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Blocks) GetError() *Status {
@@ -1700,7 +1853,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1865,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1878,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{22}
+	return file_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetPolicy) GetPolicy() *Policy {
@@ -1766,7 +1919,7 @@ type PolicySet struct {
 
 func (x *PolicySet) Reset() {
 	*x = PolicySet{}
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1931,7 @@ func (x *PolicySet) String() string {
 func (*PolicySet) ProtoMessage() {}
 
 func (x *PolicySet) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1944,7 @@ func (x *PolicySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicySet.ProtoReflect.Descriptor instead.
 func (*PolicySet) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{23}
+	return file_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PolicySet) GetError() *Status {
@@ -1826,7 +1979,7 @@ type Notify struct {
 
 func (x *Notify) Reset() {
 	*x = Notify{}
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1838,7 +1991,7 @@ func (x *Notify) String() string {
 func (*Notify) ProtoMessage() {}
 
 func (x *Notify) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1851,7 +2004,7 @@ func (x *Notify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notify.ProtoReflect.Descriptor instead.
 func (*Notify) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{24}
+	return file_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Notify) GetPublisher() *User {
@@ -1937,7 +2090,7 @@ type Routed struct {
 
 func (x *Routed) Reset() {
 	*x = Routed{}
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2102,7 @@ func (x *Routed) String() string {
 func (*Routed) ProtoMessage() {}
 
 func (x *Routed) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2115,7 @@ func (x *Routed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routed.ProtoReflect.Descriptor instead.
 func (*Routed) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{25}
+	return file_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Routed) GetActor() string {
@@ -2069,7 +2222,7 @@ type Envelope struct {
 
 func (x *Envelope) Reset() {
 	*x = Envelope{}
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2234,7 @@ func (x *Envelope) String() string {
 func (*Envelope) ProtoMessage() {}
 
 func (x *Envelope) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2247,7 @@ func (x *Envelope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Envelope.ProtoReflect.Descriptor instead.
 func (*Envelope) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{26}
+	return file_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Envelope) GetProtocol() uint32 {
@@ -2235,7 +2388,7 @@ type HandoffBegin struct {
 
 func (x *HandoffBegin) Reset() {
 	*x = HandoffBegin{}
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2400,7 @@ func (x *HandoffBegin) String() string {
 func (*HandoffBegin) ProtoMessage() {}
 
 func (x *HandoffBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2413,7 @@ func (x *HandoffBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffBegin.ProtoReflect.Descriptor instead.
 func (*HandoffBegin) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{27}
+	return file_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *HandoffBegin) GetShard() uint32 {
@@ -2287,7 +2440,7 @@ type HandoffEnd struct {
 
 func (x *HandoffEnd) Reset() {
 	*x = HandoffEnd{}
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2452,7 @@ func (x *HandoffEnd) String() string {
 func (*HandoffEnd) ProtoMessage() {}
 
 func (x *HandoffEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2465,7 @@ func (x *HandoffEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffEnd.ProtoReflect.Descriptor instead.
 func (*HandoffEnd) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{28}
+	return file_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *HandoffEnd) GetShard() uint32 {
@@ -2341,7 +2494,7 @@ type Holdings struct {
 
 func (x *Holdings) Reset() {
 	*x = Holdings{}
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2353,7 +2506,7 @@ func (x *Holdings) String() string {
 func (*Holdings) ProtoMessage() {}
 
 func (x *Holdings) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2366,7 +2519,7 @@ func (x *Holdings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holdings.ProtoReflect.Descriptor instead.
 func (*Holdings) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{29}
+	return file_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Holdings) GetShards() []byte {
@@ -2394,7 +2547,7 @@ type Serving struct {
 
 func (x *Serving) Reset() {
 	*x = Serving{}
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2559,7 @@ func (x *Serving) String() string {
 func (*Serving) ProtoMessage() {}
 
 func (x *Serving) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2572,7 @@ func (x *Serving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Serving.ProtoReflect.Descriptor instead.
 func (*Serving) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{30}
+	return file_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Serving) GetShards() []byte {
@@ -2439,7 +2592,7 @@ type Barrier struct {
 
 func (x *Barrier) Reset() {
 	*x = Barrier{}
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2451,7 +2604,7 @@ func (x *Barrier) String() string {
 func (*Barrier) ProtoMessage() {}
 
 func (x *Barrier) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2464,7 +2617,7 @@ func (x *Barrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
 func (*Barrier) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{31}
+	return file_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Barrier) GetLoginsWait() bool {
@@ -2484,7 +2637,7 @@ type HandoffState struct {
 
 func (x *HandoffState) Reset() {
 	*x = HandoffState{}
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2496,7 +2649,7 @@ func (x *HandoffState) String() string {
 func (*HandoffState) ProtoMessage() {}
 
 func (x *HandoffState) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2509,7 +2662,7 @@ func (x *HandoffState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HandoffState.ProtoReflect.Descriptor instead.
 func (*HandoffState) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{32}
+	return file_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *HandoffState) GetState() uint32 {
@@ -2537,7 +2690,7 @@ type Adopt struct {
 
 func (x *Adopt) Reset() {
 	*x = Adopt{}
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2702,7 @@ func (x *Adopt) String() string {
 func (*Adopt) ProtoMessage() {}
 
 func (x *Adopt) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2715,7 @@ func (x *Adopt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adopt.ProtoReflect.Descriptor instead.
 func (*Adopt) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{33}
+	return file_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Adopt) GetElements() []*Element {
@@ -2640,7 +2793,7 @@ type Host struct {
 
 func (x *Host) Reset() {
 	*x = Host{}
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2652,7 +2805,7 @@ func (x *Host) String() string {
 func (*Host) ProtoMessage() {}
 
 func (x *Host) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2665,7 +2818,7 @@ func (x *Host) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Host.ProtoReflect.Descriptor instead.
 func (*Host) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{34}
+	return file_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Host) GetEndpoint() string {
@@ -2699,7 +2852,7 @@ type Adopted struct {
 
 func (x *Adopted) Reset() {
 	*x = Adopted{}
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2864,7 @@ func (x *Adopted) String() string {
 func (*Adopted) ProtoMessage() {}
 
 func (x *Adopted) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2877,7 @@ func (x *Adopted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adopted.ProtoReflect.Descriptor instead.
 func (*Adopted) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{35}
+	return file_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Adopted) GetError() *Status {
@@ -2755,7 +2908,7 @@ type InterestDigest struct {
 
 func (x *InterestDigest) Reset() {
 	*x = InterestDigest{}
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2767,7 +2920,7 @@ func (x *InterestDigest) String() string {
 func (*InterestDigest) ProtoMessage() {}
 
 func (x *InterestDigest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2780,7 +2933,7 @@ func (x *InterestDigest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestDigest.ProtoReflect.Descriptor instead.
 func (*InterestDigest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{36}
+	return file_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *InterestDigest) GetGateway() string {
@@ -2830,7 +2983,7 @@ type InterestDiff struct {
 
 func (x *InterestDiff) Reset() {
 	*x = InterestDiff{}
-	mi := &file_node_proto_msgTypes[37]
+	mi := &file_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +2995,7 @@ func (x *InterestDiff) String() string {
 func (*InterestDiff) ProtoMessage() {}
 
 func (x *InterestDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[37]
+	mi := &file_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +3008,7 @@ func (x *InterestDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestDiff.ProtoReflect.Descriptor instead.
 func (*InterestDiff) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{37}
+	return file_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *InterestDiff) GetShards() []byte {
@@ -2892,7 +3045,7 @@ type InterestReset struct {
 
 func (x *InterestReset) Reset() {
 	*x = InterestReset{}
-	mi := &file_node_proto_msgTypes[38]
+	mi := &file_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2904,7 +3057,7 @@ func (x *InterestReset) String() string {
 func (*InterestReset) ProtoMessage() {}
 
 func (x *InterestReset) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[38]
+	mi := &file_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2917,7 +3070,7 @@ func (x *InterestReset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InterestReset.ProtoReflect.Descriptor instead.
 func (*InterestReset) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{38}
+	return file_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *InterestReset) GetGateway() string {
@@ -2956,7 +3109,7 @@ type EndpointWatch struct {
 
 func (x *EndpointWatch) Reset() {
 	*x = EndpointWatch{}
-	mi := &file_node_proto_msgTypes[39]
+	mi := &file_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2968,7 +3121,7 @@ func (x *EndpointWatch) String() string {
 func (*EndpointWatch) ProtoMessage() {}
 
 func (x *EndpointWatch) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[39]
+	mi := &file_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2981,7 +3134,7 @@ func (x *EndpointWatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointWatch.ProtoReflect.Descriptor instead.
 func (*EndpointWatch) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{39}
+	return file_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *EndpointWatch) GetUser() *User {
@@ -3037,7 +3190,7 @@ type EndpointWatched struct {
 
 func (x *EndpointWatched) Reset() {
 	*x = EndpointWatched{}
-	mi := &file_node_proto_msgTypes[40]
+	mi := &file_node_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3049,7 +3202,7 @@ func (x *EndpointWatched) String() string {
 func (*EndpointWatched) ProtoMessage() {}
 
 func (x *EndpointWatched) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[40]
+	mi := &file_node_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3062,7 +3215,7 @@ func (x *EndpointWatched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointWatched.ProtoReflect.Descriptor instead.
 func (*EndpointWatched) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{40}
+	return file_node_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EndpointWatched) GetError() *Status {
@@ -3097,7 +3250,7 @@ type FindEndpoint struct {
 
 func (x *FindEndpoint) Reset() {
 	*x = FindEndpoint{}
-	mi := &file_node_proto_msgTypes[41]
+	mi := &file_node_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3109,7 +3262,7 @@ func (x *FindEndpoint) String() string {
 func (*FindEndpoint) ProtoMessage() {}
 
 func (x *FindEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[41]
+	mi := &file_node_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3122,7 +3275,7 @@ func (x *FindEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindEndpoint.ProtoReflect.Descriptor instead.
 func (*FindEndpoint) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{41}
+	return file_node_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FindEndpoint) GetUser() *User {
@@ -3151,7 +3304,7 @@ type EndpointFound struct {
 
 func (x *EndpointFound) Reset() {
 	*x = EndpointFound{}
-	mi := &file_node_proto_msgTypes[42]
+	mi := &file_node_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3316,7 @@ func (x *EndpointFound) String() string {
 func (*EndpointFound) ProtoMessage() {}
 
 func (x *EndpointFound) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[42]
+	mi := &file_node_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3329,7 @@ func (x *EndpointFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointFound.ProtoReflect.Descriptor instead.
 func (*EndpointFound) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{42}
+	return file_node_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EndpointFound) GetEndpoint() string {
@@ -3219,7 +3372,7 @@ type EndpointPublish struct {
 
 func (x *EndpointPublish) Reset() {
 	*x = EndpointPublish{}
-	mi := &file_node_proto_msgTypes[43]
+	mi := &file_node_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3384,7 @@ func (x *EndpointPublish) String() string {
 func (*EndpointPublish) ProtoMessage() {}
 
 func (x *EndpointPublish) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[43]
+	mi := &file_node_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3397,7 @@ func (x *EndpointPublish) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointPublish.ProtoReflect.Descriptor instead.
 func (*EndpointPublish) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{43}
+	return file_node_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *EndpointPublish) GetUser() *User {
@@ -3280,7 +3433,7 @@ type EndpointAck struct {
 
 func (x *EndpointAck) Reset() {
 	*x = EndpointAck{}
-	mi := &file_node_proto_msgTypes[44]
+	mi := &file_node_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3445,7 @@ func (x *EndpointAck) String() string {
 func (*EndpointAck) ProtoMessage() {}
 
 func (x *EndpointAck) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[44]
+	mi := &file_node_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3458,7 @@ func (x *EndpointAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointAck.ProtoReflect.Descriptor instead.
 func (*EndpointAck) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{44}
+	return file_node_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *EndpointAck) GetUser() *User {
@@ -3337,7 +3490,7 @@ type EndpointAcked struct {
 
 func (x *EndpointAcked) Reset() {
 	*x = EndpointAcked{}
-	mi := &file_node_proto_msgTypes[45]
+	mi := &file_node_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3349,7 +3502,7 @@ func (x *EndpointAcked) String() string {
 func (*EndpointAcked) ProtoMessage() {}
 
 func (x *EndpointAcked) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[45]
+	mi := &file_node_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3362,7 +3515,7 @@ func (x *EndpointAcked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndpointAcked.ProtoReflect.Descriptor instead.
 func (*EndpointAcked) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{45}
+	return file_node_proto_rawDescGZIP(), []int{47}
 }
 
 // TicketUse performs an operation on a ticket at the gateway that issued it. Operations that a client waits for are
@@ -3378,7 +3531,7 @@ type TicketUse struct {
 
 func (x *TicketUse) Reset() {
 	*x = TicketUse{}
-	mi := &file_node_proto_msgTypes[46]
+	mi := &file_node_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3390,7 +3543,7 @@ func (x *TicketUse) String() string {
 func (*TicketUse) ProtoMessage() {}
 
 func (x *TicketUse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[46]
+	mi := &file_node_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3403,7 +3556,7 @@ func (x *TicketUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketUse.ProtoReflect.Descriptor instead.
 func (*TicketUse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{46}
+	return file_node_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *TicketUse) GetTicket() string {
@@ -3437,7 +3590,7 @@ type TicketHolder struct {
 
 func (x *TicketHolder) Reset() {
 	*x = TicketHolder{}
-	mi := &file_node_proto_msgTypes[47]
+	mi := &file_node_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3449,7 +3602,7 @@ func (x *TicketHolder) String() string {
 func (*TicketHolder) ProtoMessage() {}
 
 func (x *TicketHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[47]
+	mi := &file_node_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3462,7 +3615,7 @@ func (x *TicketHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketHolder.ProtoReflect.Descriptor instead.
 func (*TicketHolder) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{47}
+	return file_node_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TicketHolder) GetIdentity() []byte {
@@ -3491,7 +3644,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_node_proto_msgTypes[48]
+	mi := &file_node_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3503,7 +3656,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[48]
+	mi := &file_node_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3516,7 +3669,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{48}
+	return file_node_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Superseded) GetUser() *User {
@@ -3550,7 +3703,7 @@ type AccountChanged struct {
 
 func (x *AccountChanged) Reset() {
 	*x = AccountChanged{}
-	mi := &file_node_proto_msgTypes[49]
+	mi := &file_node_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3562,7 +3715,7 @@ func (x *AccountChanged) String() string {
 func (*AccountChanged) ProtoMessage() {}
 
 func (x *AccountChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[49]
+	mi := &file_node_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3575,7 +3728,7 @@ func (x *AccountChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountChanged.ProtoReflect.Descriptor instead.
 func (*AccountChanged) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{49}
+	return file_node_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AccountChanged) GetUser() *User {
@@ -3627,10 +3780,11 @@ const file_node_proto_rawDesc = "" +
 	"stamp_node\x18\x06 \x01(\x06R\tstampNode\x12.\n" +
 	"\asession\x18\a \x01(\v2\x14.rollcall.v1.ElementR\asession\x12\x1d\n" +
 	"\n" +
-	"signed_out\x18\b \x01(\bR\tsignedOut\"H\n" +
+	"signed_out\x18\b \x01(\bR\tsignedOut\"b\n" +
 	"\x04Read\x12)\n" +
 	"\x06viewer\x18\x01 \x01(\v2\x11.rollcall.v1.UserR\x06viewer\x12\x15\n" +
-	"\x05times\x18\x8c\x01 \x01(\bR\x05times\"\x97\x02\n" +
+	"\x05times\x18\x8c\x01 \x01(\bR\x05times\x12\x18\n" +
+	"\adevices\x18\x02 \x01(\bR\adevices\"\xc7\x02\n" +
 	"\bPresence\x12)\n" +
 	"\x05error\x18\x01 \x01(\v2\x13.rollcall.v1.StatusR\x05error\x12%\n" +
 	"\x04user\x18\x02 \x01(\v2\x11.rollcall.v1.UserR\x04user\x12\x18\n" +
@@ -3639,7 +3793,19 @@ const file_node_proto_rawDesc = "" +
 	"\x05since\x18\x8c\x01 \x01(\x03R\x05since\x12\x18\n" +
 	"\afree_at\x18\x8d\x01 \x01(\x03R\x06freeAt\x12&\n" +
 	"\x0elocation_until\x18\xb4\x01 \x01(\x03R\rlocationUntil\x12\x1c\n" +
-	"\ttime_zone\x18\xb5\x01 \x01(\tR\btimeZone\"Z\n" +
+	"\ttime_zone\x18\xb5\x01 \x01(\tR\btimeZone\x12.\n" +
+	"\adevices\x18\x05 \x01(\v2\x14.rollcall.v1.DevicesR\adevices\"\xb4\x01\n" +
+	"\aDevices\x12/\n" +
+	"\x13chosen_availability\x18\x01 \x01(\rR\x12chosenAvailability\x12'\n" +
+	"\x0fchosen_activity\x18\x02 \x01(\rR\x0echosenActivity\x12!\n" +
+	"\fchosen_until\x18\x03 \x01(\x03R\vchosenUntil\x12,\n" +
+	"\x05kinds\x18\x04 \x03(\v2\x16.rollcall.v1.DeviceUseR\x05kinds\"\x86\x01\n" +
+	"\tDeviceUse\x12\x16\n" +
+	"\x06device\x18\x01 \x01(\rR\x06device\x12\x1c\n" +
+	"\tconnected\x18\x02 \x01(\bR\tconnected\x12\"\n" +
+	"\favailability\x18\x03 \x01(\rR\favailability\x12\x1f\n" +
+	"\vlast_active\x18\x04 \x01(\x03R\n" +
+	"lastActive\"Z\n" +
 	"\x05Reads\x12%\n" +
 	"\x04read\x18\x01 \x01(\v2\x11.rollcall.v1.ReadR\x04read\x12*\n" +
 	"\x05users\x18\x02 \x03(\v2\x14.rollcall.v1.UserRunR\x05users\"8\n" +
@@ -3895,7 +4061,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_node_proto_goTypes = []any{
 	(TicketUse_Operation)(0),    // 0: rollcall.v1.TicketUse.Operation
 	(*Status)(nil),              // 1: rollcall.v1.Status
@@ -3904,129 +4070,133 @@ var file_node_proto_goTypes = []any{
 	(*Published)(nil),           // 4: rollcall.v1.Published
 	(*Read)(nil),                // 5: rollcall.v1.Read
 	(*Presence)(nil),            // 6: rollcall.v1.Presence
-	(*Reads)(nil),               // 7: rollcall.v1.Reads
-	(*Presences)(nil),           // 8: rollcall.v1.Presences
-	(*Subscribe)(nil),           // 9: rollcall.v1.Subscribe
-	(*Subscribed)(nil),          // 10: rollcall.v1.Subscribed
-	(*KeepSubscription)(nil),    // 11: rollcall.v1.KeepSubscription
-	(*RenewSubscription)(nil),   // 12: rollcall.v1.RenewSubscription
-	(*ListSubscriptions)(nil),   // 13: rollcall.v1.ListSubscriptions
-	(*Subscriptions)(nil),       // 14: rollcall.v1.Subscriptions
-	(*ReleaseSubscription)(nil), // 15: rollcall.v1.ReleaseSubscription
-	(*Register)(nil),            // 16: rollcall.v1.Register
-	(*Registers)(nil),           // 17: rollcall.v1.Registers
-	(*Wanted)(nil),              // 18: rollcall.v1.Wanted
-	(*Unregister)(nil),          // 19: rollcall.v1.Unregister
-	(*Recheck)(nil),             // 20: rollcall.v1.Recheck
-	(*ListBlocks)(nil),          // 21: rollcall.v1.ListBlocks
-	(*Blocks)(nil),              // 22: rollcall.v1.Blocks
-	(*SetPolicy)(nil),           // 23: rollcall.v1.SetPolicy
-	(*PolicySet)(nil),           // 24: rollcall.v1.PolicySet
-	(*Notify)(nil),              // 25: rollcall.v1.Notify
-	(*Routed)(nil),              // 26: rollcall.v1.Routed
-	(*Envelope)(nil),            // 27: rollcall.v1.Envelope
-	(*HandoffBegin)(nil),        // 28: rollcall.v1.HandoffBegin
-	(*HandoffEnd)(nil),          // 29: rollcall.v1.HandoffEnd
-	(*Holdings)(nil),            // 30: rollcall.v1.Holdings
-	(*Serving)(nil),             // 31: rollcall.v1.Serving
-	(*Barrier)(nil),             // 32: rollcall.v1.Barrier
-	(*HandoffState)(nil),        // 33: rollcall.v1.HandoffState
-	(*Adopt)(nil),               // 34: rollcall.v1.Adopt
-	(*Host)(nil),                // 35: rollcall.v1.Host
-	(*Adopted)(nil),             // 36: rollcall.v1.Adopted
-	(*InterestDigest)(nil),      // 37: rollcall.v1.InterestDigest
-	(*InterestDiff)(nil),        // 38: rollcall.v1.InterestDiff
-	(*InterestReset)(nil),       // 39: rollcall.v1.InterestReset
-	(*EndpointWatch)(nil),       // 40: rollcall.v1.EndpointWatch
-	(*EndpointWatched)(nil),     // 41: rollcall.v1.EndpointWatched
-	(*FindEndpoint)(nil),        // 42: rollcall.v1.FindEndpoint
-	(*EndpointFound)(nil),       // 43: rollcall.v1.EndpointFound
-	(*EndpointPublish)(nil),     // 44: rollcall.v1.EndpointPublish
-	(*EndpointAck)(nil),         // 45: rollcall.v1.EndpointAck
-	(*EndpointAcked)(nil),       // 46: rollcall.v1.EndpointAcked
-	(*TicketUse)(nil),           // 47: rollcall.v1.TicketUse
-	(*TicketHolder)(nil),        // 48: rollcall.v1.TicketHolder
-	(*Superseded)(nil),          // 49: rollcall.v1.Superseded
-	(*AccountChanged)(nil),      // 50: rollcall.v1.AccountChanged
-	nil,                         // 51: rollcall.v1.Adopt.LostGatewaysEntry
-	nil,                         // 52: rollcall.v1.Adopt.SilentGatewaysEntry
-	nil,                         // 53: rollcall.v1.Adopt.ReportedEntry
-	(*Element)(nil),             // 54: rollcall.v1.Element
-	(*WriteStamp)(nil),          // 55: rollcall.v1.WriteStamp
-	(*Statement)(nil),           // 56: rollcall.v1.Statement
-	(*State)(nil),               // 57: rollcall.v1.State
-	(*User)(nil),                // 58: rollcall.v1.User
-	(*UserRun)(nil),             // 59: rollcall.v1.UserRun
-	(*Policy)(nil),              // 60: rollcall.v1.Policy
-	(*Ending)(nil),              // 61: rollcall.v1.Ending
+	(*Devices)(nil),             // 7: rollcall.v1.Devices
+	(*DeviceUse)(nil),           // 8: rollcall.v1.DeviceUse
+	(*Reads)(nil),               // 9: rollcall.v1.Reads
+	(*Presences)(nil),           // 10: rollcall.v1.Presences
+	(*Subscribe)(nil),           // 11: rollcall.v1.Subscribe
+	(*Subscribed)(nil),          // 12: rollcall.v1.Subscribed
+	(*KeepSubscription)(nil),    // 13: rollcall.v1.KeepSubscription
+	(*RenewSubscription)(nil),   // 14: rollcall.v1.RenewSubscription
+	(*ListSubscriptions)(nil),   // 15: rollcall.v1.ListSubscriptions
+	(*Subscriptions)(nil),       // 16: rollcall.v1.Subscriptions
+	(*ReleaseSubscription)(nil), // 17: rollcall.v1.ReleaseSubscription
+	(*Register)(nil),            // 18: rollcall.v1.Register
+	(*Registers)(nil),           // 19: rollcall.v1.Registers
+	(*Wanted)(nil),              // 20: rollcall.v1.Wanted
+	(*Unregister)(nil),          // 21: rollcall.v1.Unregister
+	(*Recheck)(nil),             // 22: rollcall.v1.Recheck
+	(*ListBlocks)(nil),          // 23: rollcall.v1.ListBlocks
+	(*Blocks)(nil),              // 24: rollcall.v1.Blocks
+	(*SetPolicy)(nil),           // 25: rollcall.v1.SetPolicy
+	(*PolicySet)(nil),           // 26: rollcall.v1.PolicySet
+	(*Notify)(nil),              // 27: rollcall.v1.Notify
+	(*Routed)(nil),              // 28: rollcall.v1.Routed
+	(*Envelope)(nil),            // 29: rollcall.v1.Envelope
+	(*HandoffBegin)(nil),        // 30: rollcall.v1.HandoffBegin
+	(*HandoffEnd)(nil),          // 31: rollcall.v1.HandoffEnd
+	(*Holdings)(nil),            // 32: rollcall.v1.Holdings
+	(*Serving)(nil),             // 33: rollcall.v1.Serving
+	(*Barrier)(nil),             // 34: rollcall.v1.Barrier
+	(*HandoffState)(nil),        // 35: rollcall.v1.HandoffState
+	(*Adopt)(nil),               // 36: rollcall.v1.Adopt
+	(*Host)(nil),                // 37: rollcall.v1.Host
+	(*Adopted)(nil),             // 38: rollcall.v1.Adopted
+	(*InterestDigest)(nil),      // 39: rollcall.v1.InterestDigest
+	(*InterestDiff)(nil),        // 40: rollcall.v1.InterestDiff
+	(*InterestReset)(nil),       // 41: rollcall.v1.InterestReset
+	(*EndpointWatch)(nil),       // 42: rollcall.v1.EndpointWatch
+	(*EndpointWatched)(nil),     // 43: rollcall.v1.EndpointWatched
+	(*FindEndpoint)(nil),        // 44: rollcall.v1.FindEndpoint
+	(*EndpointFound)(nil),       // 45: rollcall.v1.EndpointFound
+	(*EndpointPublish)(nil),     // 46: rollcall.v1.EndpointPublish
+	(*EndpointAck)(nil),         // 47: rollcall.v1.EndpointAck
+	(*EndpointAcked)(nil),       // 48: rollcall.v1.EndpointAcked
+	(*TicketUse)(nil),           // 49: rollcall.v1.TicketUse
+	(*TicketHolder)(nil),        // 50: rollcall.v1.TicketHolder
+	(*Superseded)(nil),          // 51: rollcall.v1.Superseded
+	(*AccountChanged)(nil),      // 52: rollcall.v1.AccountChanged
+	nil,                         // 53: rollcall.v1.Adopt.LostGatewaysEntry
+	nil,                         // 54: rollcall.v1.Adopt.SilentGatewaysEntry
+	nil,                         // 55: rollcall.v1.Adopt.ReportedEntry
+	(*Element)(nil),             // 56: rollcall.v1.Element
+	(*WriteStamp)(nil),          // 57: rollcall.v1.WriteStamp
+	(*Statement)(nil),           // 58: rollcall.v1.Statement
+	(*State)(nil),               // 59: rollcall.v1.State
+	(*User)(nil),                // 60: rollcall.v1.User
+	(*UserRun)(nil),             // 61: rollcall.v1.UserRun
+	(*Policy)(nil),              // 62: rollcall.v1.Policy
+	(*Ending)(nil),              // 63: rollcall.v1.Ending
 }
 var file_node_proto_depIdxs = []int32{
-	54, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
+	56, // 0: rollcall.v1.Mutation.element:type_name -> rollcall.v1.Element
 	2,  // 1: rollcall.v1.Publish.mutations:type_name -> rollcall.v1.Mutation
-	55, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
-	56, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
+	57, // 2: rollcall.v1.Publish.write:type_name -> rollcall.v1.WriteStamp
+	58, // 3: rollcall.v1.Publish.statement:type_name -> rollcall.v1.Statement
 	1,  // 4: rollcall.v1.Published.error:type_name -> rollcall.v1.Status
-	57, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
-	54, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
-	58, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
+	59, // 5: rollcall.v1.Published.state:type_name -> rollcall.v1.State
+	56, // 6: rollcall.v1.Published.session:type_name -> rollcall.v1.Element
+	60, // 7: rollcall.v1.Read.viewer:type_name -> rollcall.v1.User
 	1,  // 8: rollcall.v1.Presence.error:type_name -> rollcall.v1.Status
-	58, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
-	57, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
-	5,  // 11: rollcall.v1.Reads.read:type_name -> rollcall.v1.Read
-	59, // 12: rollcall.v1.Reads.users:type_name -> rollcall.v1.UserRun
-	6,  // 13: rollcall.v1.Presences.items:type_name -> rollcall.v1.Presence
-	59, // 14: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
-	59, // 15: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
-	55, // 16: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 17: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
-	59, // 18: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
-	59, // 19: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
-	54, // 20: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
-	55, // 21: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
-	55, // 22: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 23: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
-	54, // 24: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
-	58, // 25: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
-	58, // 26: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
-	58, // 27: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
-	18, // 28: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
-	58, // 29: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
-	1,  // 30: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
-	59, // 31: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
-	60, // 32: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
-	55, // 33: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 34: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
-	60, // 35: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
-	58, // 36: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
-	26, // 37: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
-	25, // 38: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
-	26, // 39: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
-	54, // 40: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
-	57, // 41: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
-	35, // 42: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
-	16, // 43: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
-	51, // 44: rollcall.v1.Adopt.lost_gateways:type_name -> rollcall.v1.Adopt.LostGatewaysEntry
-	52, // 45: rollcall.v1.Adopt.silent_gateways:type_name -> rollcall.v1.Adopt.SilentGatewaysEntry
-	61, // 46: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
-	53, // 47: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
-	1,  // 48: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
-	58, // 49: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
-	59, // 50: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
-	59, // 51: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
-	55, // 52: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
-	1,  // 53: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
-	58, // 54: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
-	58, // 55: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
-	3,  // 56: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
-	58, // 57: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
-	0,  // 58: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
-	58, // 59: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
-	58, // 60: rollcall.v1.AccountChanged.user:type_name -> rollcall.v1.User
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	60, // 9: rollcall.v1.Presence.user:type_name -> rollcall.v1.User
+	59, // 10: rollcall.v1.Presence.state:type_name -> rollcall.v1.State
+	7,  // 11: rollcall.v1.Presence.devices:type_name -> rollcall.v1.Devices
+	8,  // 12: rollcall.v1.Devices.kinds:type_name -> rollcall.v1.DeviceUse
+	5,  // 13: rollcall.v1.Reads.read:type_name -> rollcall.v1.Read
+	61, // 14: rollcall.v1.Reads.users:type_name -> rollcall.v1.UserRun
+	6,  // 15: rollcall.v1.Presences.items:type_name -> rollcall.v1.Presence
+	61, // 16: rollcall.v1.Subscribe.add:type_name -> rollcall.v1.UserRun
+	61, // 17: rollcall.v1.Subscribe.remove:type_name -> rollcall.v1.UserRun
+	57, // 18: rollcall.v1.Subscribe.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 19: rollcall.v1.Subscribed.error:type_name -> rollcall.v1.Status
+	61, // 20: rollcall.v1.Subscribed.targets:type_name -> rollcall.v1.UserRun
+	61, // 21: rollcall.v1.Subscribed.refused:type_name -> rollcall.v1.UserRun
+	56, // 22: rollcall.v1.KeepSubscription.element:type_name -> rollcall.v1.Element
+	57, // 23: rollcall.v1.KeepSubscription.write:type_name -> rollcall.v1.WriteStamp
+	57, // 24: rollcall.v1.RenewSubscription.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 25: rollcall.v1.Subscriptions.error:type_name -> rollcall.v1.Status
+	56, // 26: rollcall.v1.Subscriptions.elements:type_name -> rollcall.v1.Element
+	60, // 27: rollcall.v1.ReleaseSubscription.user:type_name -> rollcall.v1.User
+	60, // 28: rollcall.v1.Register.viewer:type_name -> rollcall.v1.User
+	60, // 29: rollcall.v1.Registers.viewer:type_name -> rollcall.v1.User
+	20, // 30: rollcall.v1.Registers.wanted:type_name -> rollcall.v1.Wanted
+	60, // 31: rollcall.v1.Wanted.user:type_name -> rollcall.v1.User
+	1,  // 32: rollcall.v1.Blocks.error:type_name -> rollcall.v1.Status
+	61, // 33: rollcall.v1.Blocks.users:type_name -> rollcall.v1.UserRun
+	62, // 34: rollcall.v1.SetPolicy.policy:type_name -> rollcall.v1.Policy
+	57, // 35: rollcall.v1.SetPolicy.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 36: rollcall.v1.PolicySet.error:type_name -> rollcall.v1.Status
+	62, // 37: rollcall.v1.PolicySet.policy:type_name -> rollcall.v1.Policy
+	60, // 38: rollcall.v1.Notify.publisher:type_name -> rollcall.v1.User
+	28, // 39: rollcall.v1.Envelope.routed:type_name -> rollcall.v1.Routed
+	27, // 40: rollcall.v1.Envelope.notifies:type_name -> rollcall.v1.Notify
+	28, // 41: rollcall.v1.Envelope.returned:type_name -> rollcall.v1.Routed
+	56, // 42: rollcall.v1.Adopt.elements:type_name -> rollcall.v1.Element
+	59, // 43: rollcall.v1.Adopt.state:type_name -> rollcall.v1.State
+	37, // 44: rollcall.v1.Adopt.hosts:type_name -> rollcall.v1.Host
+	18, // 45: rollcall.v1.Adopt.registrations:type_name -> rollcall.v1.Register
+	53, // 46: rollcall.v1.Adopt.lost_gateways:type_name -> rollcall.v1.Adopt.LostGatewaysEntry
+	54, // 47: rollcall.v1.Adopt.silent_gateways:type_name -> rollcall.v1.Adopt.SilentGatewaysEntry
+	63, // 48: rollcall.v1.Adopt.endings:type_name -> rollcall.v1.Ending
+	55, // 49: rollcall.v1.Adopt.reported:type_name -> rollcall.v1.Adopt.ReportedEntry
+	1,  // 50: rollcall.v1.Adopted.error:type_name -> rollcall.v1.Status
+	60, // 51: rollcall.v1.EndpointWatch.user:type_name -> rollcall.v1.User
+	61, // 52: rollcall.v1.EndpointWatch.add:type_name -> rollcall.v1.UserRun
+	61, // 53: rollcall.v1.EndpointWatch.remove:type_name -> rollcall.v1.UserRun
+	57, // 54: rollcall.v1.EndpointWatch.write:type_name -> rollcall.v1.WriteStamp
+	1,  // 55: rollcall.v1.EndpointWatched.error:type_name -> rollcall.v1.Status
+	60, // 56: rollcall.v1.FindEndpoint.user:type_name -> rollcall.v1.User
+	60, // 57: rollcall.v1.EndpointPublish.user:type_name -> rollcall.v1.User
+	3,  // 58: rollcall.v1.EndpointPublish.publish:type_name -> rollcall.v1.Publish
+	60, // 59: rollcall.v1.EndpointAck.user:type_name -> rollcall.v1.User
+	0,  // 60: rollcall.v1.TicketUse.operation:type_name -> rollcall.v1.TicketUse.Operation
+	60, // 61: rollcall.v1.Superseded.user:type_name -> rollcall.v1.User
+	60, // 62: rollcall.v1.AccountChanged.user:type_name -> rollcall.v1.User
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -4041,7 +4211,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   53,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -59,6 +59,11 @@ func (s Session) IsOverdue(f *Facts) bool {
 	return deadline != 0 && deadline <= f.ClusterNow()
 }
 
+// IsConnected reports whether a gateway that is still a member holds the device, and nobody doubts that.
+func (s Session) IsConnected(f *Facts) bool {
+	return s.State == Shown && s.Statement().Here() && f.GatewayLost == 0
+}
+
 // IsInDoubt reports whether another owner may show the session differently, until a gateway has answered this one.
 func (s Session) IsInDoubt(f *Facts) bool {
 	canAnswer := s.Statement().Gateway != "" && f.GatewayLost == 0

@@ -63,9 +63,9 @@ func (c *Client) Hiding(ctx context.Context, viewer presence.UserID) (bool, erro
 	return own.State.Hiding, err
 }
 
-// ReadMany reads users concurrently, with Since and FreeAt if times is set. It returns an error only if no owner
+// ReadMany reads users concurrently, with the selected extras. It returns an error only if no owner
 // answers, or if it is unknown whether the viewer is hiding.
-func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID, times bool) ([]write.Snapshot, error) {
+func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []presence.UserID, extras write.Extras) ([]write.Snapshot, error) {
 	ctx, cancel := env.WithTimeout(ctx)
 	defer cancel()
 	hiding, err := c.Hiding(ctx, viewer)
@@ -74,7 +74,8 @@ func (c *Client) ReadMany(ctx context.Context, viewer presence.UserID, users []p
 	}
 	deadline, _ := ctx.Deadline()
 	done := make(chan struct{})
-	b := newBatch(c.Env.Node, &messages.Read{Viewer: messages.FromUser(viewer), Times: times}, users, deadline, func(*batch) { close(done) })
+	read := &messages.Read{Viewer: messages.FromUser(viewer), Times: extras.Times, Devices: extras.Devices}
+	b := newBatch(c.Env.Node, read, users, deadline, func(*batch) { close(done) })
 	b.start(func(u presence.UserID) bool { return hiding && u != viewer })
 	timeout := time.NewTimer(time.Until(deadline))
 	defer timeout.Stop()

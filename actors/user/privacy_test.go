@@ -166,7 +166,7 @@ func TestPlansAndHoursOutliveTheirOwner(t *testing.T) {
 		}
 		check(start.Add(-time.Second), presence.Busy, "", true)
 		check(start.Add(time.Second), presence.DoNotDisturb, "planned", false)
-		got, err := at.ReadTimes(t.Context(), Bob, []presence.UserID{u})
+		got, err := at.ReadWith(t.Context(), Bob, []presence.UserID{u}, write.Extras{Times: true})
 		if err != nil || time.UnixMilli(got[0].Since).Sub(start).Abs() > time.Second || got[0].FreeAt != end.UnixMilli() {
 			t.Errorf("times %+v, %v; want %d and %d", got, err, start.UnixMilli(), end.UnixMilli())
 		}

@@ -165,6 +165,7 @@ func (item *batchItem) take(p *messages.Presence) {
 	s := item.snapshot
 	s.Version, s.State = presence.Version(p.Version), messages.ToState(p.State)
 	s.Since, s.FreeAt, s.LocationUntil, s.TimeZone = p.Since, p.FreeAt, p.LocationUntil, p.TimeZone
+	s.Devices = messages.ToDevices(p.Devices)
 	item.end(nil)
 }
 
@@ -181,6 +182,7 @@ func presenceOf(s *write.Snapshot) *messages.Presence {
 	return &messages.Presence{
 		Version: uint64(s.Version), State: messages.FromState(s.State),
 		Since: s.Since, FreeAt: s.FreeAt, LocationUntil: s.LocationUntil, TimeZone: s.TimeZone,
+		Devices: messages.FromDevices(s.Devices),
 	}
 }
 
@@ -215,14 +217,36 @@ func (u *user) onBatchItem(item *batchItem) {
 		item.askAlone()
 		return
 	}
-	u.watchers.read(item.batch.viewer, item.batch.read.Times, item.snapshot)
+	u.read(item.batch.viewer, item.batch.read, item.snapshot)
 	item.end(nil)
 }
 
 func (u *user) onRead(m *messages.Read) *messages.Presence {
 	var s write.Snapshot
-	u.watchers.read(viewerID(m.Viewer), m.Times, &s)
+	u.read(viewerID(m.Viewer), m, &s)
 	answer := presenceOf(&s)
 	answer.User = messages.FromUser(u.record.id)
 	return answer
+}
+
+// read sets s, except for its User, to what m asks for.
+func (u *user) read(viewer presence.UserID, m *messages.Read, s *write.Snapshot) {
+	u.watchers.read(viewer, m.Times, s)
+	if m.Devices {
+		s.Devices = u.devicesFor(viewer)
+	}
+}
+
+// devicesFor returns the user's devices as a viewer may see them, or nil if the user is unknown to that viewer.
+func (u *user) devicesFor(viewer presence.UserID) *presence.Devices {
+	r := &u.record
+	switch view := u.watchers.decide(viewer); {
+	case viewer.Tenant != r.id.Tenant || view == presence.Unknown || r.withheld():
+		return nil
+	case view == presence.Hidden || r.gone:
+		// The user looks like anybody who is offline.
+		return &presence.Devices{}
+	}
+	now := r.env.Now()
+	return new(r.Devices(now, r.rules(), u.sessions.present(now)))
 }

@@ -41,6 +41,22 @@ func (s *sessions) open() iter.Seq[online.Session] {
 	}
 }
 
+// present yields the sessions that have not ended, each with whether its device is connected. That includes the sessions that
+// are held back, or a user would seem to have no device until the gateways have answered.
+func (s *sessions) present(now time.Time) iter.Seq2[presence.Session, bool] {
+	return func(yield func(presence.Session, bool) bool) {
+		for _, e := range s.record.Kind(presence.KindSession) {
+			one := online.Decode(e)
+			if !one.State.IsOpen() && !e.Live(now) {
+				continue
+			}
+			if f := s.factsOf(one, now); !yield(one.Device, one.IsConnected(&f)) {
+				return
+			}
+		}
+	}
+}
+
 // of returns the session with a key, which may be absent.
 func (s *sessions) of(k presence.Key) online.Session {
 	e, _ := s.record.Get(k)

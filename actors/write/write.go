@@ -356,13 +356,22 @@ type Snapshot struct {
 	State   presence.State
 	Copies  int // after a publish, the number of nodes that had stored it; 0 if nothing had to be stored
 
-	// Since is when the status began, and FreeAt is when the user will be free, in Unix milliseconds. Only ReadTimes
-	// sets them. They are 0 if they are unknown or hidden from the viewer.
+	// Since is when the status began, and FreeAt is when the user will be free, in Unix milliseconds. Only a read with
+	// Extras.Times sets them. They are 0 if they are unknown or hidden from the viewer.
 	Since, FreeAt int64
 	// LocationUntil is likewise when the manual work location ends. Only the user gets it.
 	LocationUntil int64
 	// TimeZone is likewise that of working hours with ShowReturn.
 	TimeZone string
+
+	// Devices is set only by a read with Extras.Devices. It is nil if the owner has not told them.
+	Devices *presence.Devices
+}
+
+// Extras selects the optional parts of a Snapshot.
+type Extras struct {
+	Times   bool
+	Devices bool // sees through appearing offline, so the caller must check the viewer's permission
 }
 
 // PublishedAs converts the answer to a publish of user u.

@@ -16,6 +16,7 @@ import (
 	"rollcall/cluster/peers"
 	"rollcall/cluster/topology"
 	"rollcall/cmd/cli"
+	"rollcall/gateway/front"
 	"rollcall/internal/clientrules"
 	"rollcall/node"
 	"rollcall/persistence/datadir"
@@ -92,9 +93,16 @@ func (s *Flags) checkLimits() error {
 	if s.PingAfter != 0 && (s.PingAfter < time.Second || s.PingAfter > clientrules.MaxPingAfter) {
 		pings = fmt.Errorf("--ping-after %s: use a time from 1s to %s", s.PingAfter, clientrules.MaxPingAfter)
 	}
+	var reads error
+	if s.AppReads != 0 && (s.AppReads < front.MaxRead || s.AppReads > maxAppReads) {
+		reads = fmt.Errorf("--max-app-reads %d: it counts users, use a number from %d, which one request may name, to %d", s.AppReads, front.MaxRead, maxAppReads)
+	}
 	return errors.Join(atLeastOne("--max-sockets", cmp.Or(s.MaxSockets, 1)), atLeastOne("--max-sockets-per-address", s.PerAddress),
-		atLeastOne("--max-handshakes", cmp.Or(s.Handshakes, 1)), copies, pings)
+		atLeastOne("--max-handshakes", cmp.Or(s.Handshakes, 1)), copies, pings, reads)
 }
+
+// maxAppReads is far more than a node can read, and keeps the size of a burst from overflowing.
+const maxAppReads = 100_000_000
 
 func (s *Flags) checkTLS(p keyPair) error {
 	name := strings.TrimPrefix(p.flag, "--")

@@ -41,6 +41,7 @@ type Flags struct {
 	MaxSockets     int      `help:"Sockets and event streams in total. Default: one for each 64 KiB of memory, and at least 15,000."`
 	PerAddress     int      `name:"max-sockets-per-address" default:"200" help:"Connections of one source address; behind a proxy see --trusted-proxy."`
 	Handshakes     int      `name:"max-handshakes" help:"New sockets a second. Default: 1,000 for each CPU, and fewer while the cluster is busy."`
+	AppReads       int      `name:"max-app-reads" help:"Users whose presence one application may read in a second, in one tenant and at one node. Default: 65,000."`
 	TLSCert        string   `type:"existingfile" help:"Certificate chain in PEM; with --tls-key the public address speaks TLS."`
 	TLSKey         string   `type:"existingfile" help:"Private key in PEM."`
 	RedirectListen string   `placeholder:"HOST:PORT" help:"Address at which plain HTTP is redirected to the public URL, as :80. Default: none."`

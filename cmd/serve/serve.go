@@ -141,7 +141,7 @@ func firstFailure() (<-chan error, func(error)) {
 }
 
 func (s *Flags) limits() front.Limits {
-	l := front.Limits{Sockets: s.MaxSockets, PerAddress: s.PerAddress}
+	l := front.Limits{Sockets: s.MaxSockets, PerAddress: s.PerAddress, AppReads: s.AppReads}
 	if s.Handshakes > 0 {
 		l.Handshakes = limit.Rate{Count: s.Handshakes, Per: time.Second, Burst: s.Handshakes}
 	}

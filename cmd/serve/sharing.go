@@ -23,7 +23,7 @@ var settings = map[Scope][]string{
 	},
 	Shared: {
 		"cluster", "expect", "drain-timeout", "drain-delay", "handover-timeout", "fsync", "ack", "min-copies", "feed-retention",
-		"origin", "notify-host", "max-sockets-per-address", "ping-after", "trusted-proxy", "proxy-protocol", "place-clients",
+		"origin", "notify-host", "max-sockets-per-address", "max-app-reads", "ping-after", "trusted-proxy", "proxy-protocol", "place-clients",
 		"acme", "acme-email", "acme-directory",
 		"log", "log-level", "log-requests", "otlp-endpoint", "trace-ratio",
 		"dev", "issuer", "audience", "tenant", "tenant-claim", "user-claim", "user-permissions", "grant", "service-account",

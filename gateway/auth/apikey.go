@@ -164,6 +164,7 @@ var shortScopes = []shortScope{
 	{"write", PresenceReadWriteAll},
 	{"sources", SourcesWriteAll},
 	{"changes", ChangesRead},
+	{"devices", DevicesRead},
 	{"policy", PolicyWrite},
 	{"directory", DirectoryRead},
 	{"scim", DirectoryWrite},

@@ -146,13 +146,13 @@ func (t *token) checkOwnTenant() error {
 	return nil
 }
 
-// checkOwnPermissions gives the token the scopes that it lists. Without a list, an application has all, and a user those for
-// their own presence.
+// checkOwnPermissions gives the token the scopes that it lists. Without a list, a user has those for their own presence, and
+// an application all but DevicesRead, which must be a decision.
 func (t *token) checkOwnPermissions() error {
 	usual, possible := PresenceRead|PresenceReadWrite, delegatedScopes
 	if t.claims.has(applicationClaim) {
 		t.id.Application, t.id.App = true, t.claims.id(applicationClaim)
-		usual, possible = applicationScopes, applicationScopes
+		usual, possible = applicationScopes&^DevicesRead, applicationScopes
 		if t.claims.hasAny("sub", t.userClaim()) {
 			return fmt.Errorf("%s, want either an application or a user", t.showPresent(applicationClaim, "sub", t.from.UserClaim))
 		}

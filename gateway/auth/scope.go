@@ -22,6 +22,7 @@ const (
 	CalendarLinksRead                      // Presence.CalendarLinks.Read.All: read the calendar links that people have added; application
 	ConnectorsWrite                        // Presence.Connectors.ReadWrite.All: report the status of a connector; application
 	WallRead                               // Presence.Wall.Read: read what a wall display shows; only an operator's key, with no other permission
+	DevicesRead                            // Presence.Devices.Read.All: read everybody's presence with the chosen status and the devices; application
 )
 
 // Consent to a delegated permission applies to every user of the tenant, so no administrative permission can be
@@ -29,7 +30,7 @@ const (
 const (
 	delegatedScopes   = PresenceRead | PresenceReadAll | PresenceReadWrite | DirectoryRead
 	applicationScopes = PresenceReadAll | PresenceReadWriteAll | SourcesWriteAll | ChangesRead | PolicyWrite | DirectoryRead | DirectoryWrite |
-		CalendarLinksRead | ConnectorsWrite
+		CalendarLinksRead | ConnectorsWrite | DevicesRead
 )
 
 var scopeNames = [...]string{
@@ -45,6 +46,7 @@ var scopeNames = [...]string{
 	"Presence.CalendarLinks.Read.All",
 	"Presence.Connectors.ReadWrite.All",
 	"Presence.Wall.Read",
+	"Presence.Devices.Read.All",
 }
 
 // Has reports whether s contains every permission in want.

@@ -26,7 +26,8 @@ type callerKey = presence.UserID
 // caller holds the rate limit state of one user or application.
 type caller struct {
 	queries   limit.Bucket
-	reads     limit.Bucket // only for an application
+	requests  limit.Bucket // only for an application
+	reads     limit.Bucket // only for an application; a token is a user
 	directory limit.Bucket
 	evictions limit.Bucket
 	hour, day limit.Window
@@ -38,17 +39,35 @@ type tenantBudget struct {
 	publish limit.Bucket
 }
 
-// applicationFactor is how much faster than a user an application may read, since it serves many users.
+// applicationFactor is how much faster than a user an application may make requests, since it serves many users.
 const applicationFactor = 10
 
-// TakeQuery counts one read against the caller's rate limit, and returns ErrRate if the limit is exceeded.
+// TakeQuery counts one request against the caller's rate limit, and returns ErrRate if the limit is exceeded.
 func (f *Front) TakeQuery(id *auth.Identity) error {
 	if !id.Application {
 		return f.TakeCostly(id)
 	}
 	rate := f.Limits.Queries
 	rate.Count, rate.Burst = rate.Count*applicationFactor, rate.Burst*applicationFactor
-	return f.take(id, rate, func(c *caller) *limit.Bucket { return &c.reads })
+	return f.take(id, rate, func(c *caller) *limit.Bucket { return &c.requests })
+}
+
+// readBurst is the number of seconds whose reads an application may make at once. At the default rate those are the 1,500 full
+// requests that Graph allows.
+const readBurst = 15
+
+// TakeRead is like TakeQuery for a read of presence. An application pays for each user, so that it may ask about one at a time.
+func (f *Front) TakeRead(id *auth.Identity, users int) (err error) {
+	if !id.Application {
+		return f.TakeCostly(id)
+	}
+	now, rate := f.Now(), limit.Rate{Count: f.Limits.AppReads, Per: time.Second, Burst: f.Limits.AppReads * readBurst}
+	f.callers.with(Viewer(id), now, func(c *caller) {
+		if ok, wait := c.reads.TakeN(now, rate, max(users, 1)); !ok {
+			err = ErrRate.With(fmt.Sprintf("this application reads more than %d users a second (--max-app-reads)", rate.Count)).After(wait)
+		}
+	})
+	return err
 }
 
 // TakeCostly is like TakeQuery for a request that scans or is logged, which an application may make no faster than a user.

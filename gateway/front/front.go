@@ -55,7 +55,8 @@ type Limits struct {
 	Sockets     int        // open sockets and streams; default one for each 64 KiB of memory, and at least 15,000
 	PerAddress  int        // connections from one address; default 200
 	Handshakes  limit.Rate // rate of new sockets; default 1,000 per second for each CPU
-	Queries     limit.Rate // rate of reads by one user; default 10 per second, and ten times that for an application
+	Queries     limit.Rate // rate of reads by one user; default 10 per second, and ten times that for an application's other requests
+	AppReads    int        // users that one application may read in a second, in one tenant; default 65,000
 	TenantUsers int        // minimum number of users assumed for a tenant's publish budget; default 100
 	Memory      int64      // bytes in use, without garbage, at which new sockets are refused; default 85 % of what the process may use
 }
@@ -74,6 +75,9 @@ func (l Limits) defaults() Limits {
 	}
 	if l.Queries == (limit.Rate{}) {
 		l.Queries = limit.Rate{Count: 10, Per: time.Second, Burst: 10}
+	}
+	if l.AppReads == 0 {
+		l.AppReads = 100 * MaxRead
 	}
 	if l.TenantUsers == 0 {
 		l.TenantUsers = 100

@@ -9,7 +9,7 @@ import (
 	"rollcall/presence"
 )
 
-// ReadGranted calls read, which is Actors.ReadMany or Actors.ReadTimes, for the users whom the caller's token lets it see.
+// ReadGranted calls read, such as Actors.ReadMany, for the users whom the caller's token lets it see.
 // The others are PresenceUnknown. The result has the order of users.
 func ReadGranted(
 	ctx context.Context, id *auth.Identity, users []presence.UserID,

@@ -130,7 +130,7 @@ func (a *API) route(c *call) (answer, error) {
 	if !ok {
 		return answer{}, noMethod(methods)
 	}
-	if c.name != batchRoute && c.name != metadataRoute {
+	if c.name != batchRoute && c.name != metadataRoute && !c.paysByUsers() {
 		if err := a.apps.admit(app{c.caller.Tenant, c.caller.App}, c.now); err != nil {
 			return answer{}, err
 		}

@@ -96,6 +96,19 @@ func present(s string) *string {
 	return new(s)
 }
 
+// paysByUsers reports whether the call is an application's read of presence, which takeRead limits in place of the throttle.
+func (c *call) paysByUsers() bool { return c.caller.Application && readRoutes[c.name] != nil }
+
+// takeRead counts a read against the caller's limits. entries is the length of its list, with repeated and invalid ids.
+func (a *API) takeRead(c *call, users []presence.UserID, entries int) error {
+	if c.caller.Application {
+		if err := a.front.TakeRead(c.caller, entries); err != nil {
+			return err
+		}
+	}
+	return a.front.TakeTargets(c.caller, users)
+}
+
 func (a *API) getPresence(c *call) (answer, error) {
 	u, err := c.subject()
 	if err != nil {
@@ -108,7 +121,7 @@ func (a *API) getPresence(c *call) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	if err := a.front.TakeTargets(c.caller, []presence.UserID{u}); err != nil {
+	if err := a.takeRead(c, []presence.UserID{u}, 1); err != nil {
 		return answer{}, err
 	}
 	s := unknown
@@ -176,7 +189,7 @@ func (a *API) presences(c *call, ids []string, kind string) (answer, error) {
 	if err != nil {
 		return answer{}, err
 	}
-	if err := a.front.TakeTargets(c.caller, users); err != nil {
+	if err := a.takeRead(c, users, len(ids)); err != nil {
 		return answer{}, err
 	}
 	found, err := front.ReadGranted(c, c.caller, users, a.front.Actors.ReadMany)

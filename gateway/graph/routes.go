@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -20,22 +21,27 @@ func (r route) handler(method string) (handler, bool) {
 	return h, ok
 }
 
+// readRoutes are the routes that read presence.
+var readRoutes = map[string]route{
+	"communications/getpresencesbyuserid": {http.MethodPost: (*API).getPresencesByUserID},
+	"me/presence":                         {http.MethodGet: (*API).getPresence},
+	"users/{id}/presence":                 {http.MethodGet: (*API).getPresence},
+	"communications/presences/{id}":       {http.MethodGet: (*API).getPresence},
+	"communications/presences":            {http.MethodGet: (*API).filterPresences},
+}
+
 // table returns all routes. A key is the lower-case path after the version, with {id} in place of the id.
 func table() map[string]route {
 	t := map[string]route{
-		batchRoute:                            {http.MethodPost: (*API).batch},
-		metadataRoute:                         {http.MethodGet: (*API).getMetadata},
-		"communications/getpresencesbyuserid": {http.MethodPost: (*API).getPresencesByUserID},
-		"me/presence":                         {http.MethodGet: (*API).getPresence},
-		"users/{id}/presence":                 {http.MethodGet: (*API).getPresence},
-		"communications/presences/{id}":       {http.MethodGet: (*API).getPresence},
-		"communications/presences":            {http.MethodGet: (*API).filterPresences},
-		"subscriptions":                       {http.MethodGet: (*API).listSubscriptions, http.MethodPost: (*API).subscribe},
+		batchRoute:      {http.MethodPost: (*API).batch},
+		metadataRoute:   {http.MethodGet: (*API).getMetadata},
+		"subscriptions": {http.MethodGet: (*API).listSubscriptions, http.MethodPost: (*API).subscribe},
 		"subscriptions/{id}": {
 			http.MethodGet: (*API).getSubscription, http.MethodPatch: (*API).renewSubscription, http.MethodDelete: (*API).unsubscribe,
 		},
 		"subscriptions/{id}/reauthorize": {http.MethodPost: (*API).reauthorize},
 	}
+	maps.Copy(t, readRoutes)
 	for name, h := range map[string]handler{
 		"setpresence":                (*API).setPresence,
 		"clearpresence":              (*API).clearPresence,

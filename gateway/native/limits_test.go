@@ -18,6 +18,7 @@ import (
 	"rollcall/presence"
 	"rollcall/test/nodetest"
 	"rollcall/test/nodetest/inprocess"
+	"rollcall/test/testkit"
 )
 
 // limitRow is a test that exceeds one limit by one. It is named after a row of docs/limits.md.
@@ -375,14 +376,26 @@ var limitRows = map[string]limitRow{
 			t.Errorf("somebody else was answered %d", r.status)
 		}
 	}},
-	"application-reads": {limits: front.Limits{Queries: limit.Rate{Count: 1, Per: time.Hour, Burst: 10}}, cross: func(t *testing.T, n *clocked) {
-		url, token := n.URL+"/v1/presence?user=8:x", nodetest.Token(t, n.URL, "app")
+	"application-reads": {cross: func(t *testing.T, n *clocked) {
+		token := nodetest.Token(t, n.URL, "app")
+		id, err := n.Front.Identify(t.Context(), token)
+		testkit.Must(t, err)
+		n.stop()
+		testkit.Must(t, n.Front.TakeRead(id, 15*65_000-2))
+		read := func(users string) reply { return call(t, http.MethodGet, n.URL+"/v1/presence?user="+users, token, "") }
+		expect(t, read("8:x,8:y,8:z"), 429, "rate_limited")
+		if r := read("8:x,8:y"); r.status != http.StatusOK {
+			t.Errorf("%d %s", r.status, r.body)
+		}
+	}},
+	"application-requests": {limits: front.Limits{Queries: limit.Rate{Count: 1, Per: time.Hour, Burst: 10}}, cross: func(t *testing.T, n *clocked) {
+		url, token := n.URL+"/v1/ids", nodetest.Token(t, n.URL, "app")
 		for range 100 {
-			if r := call(t, http.MethodGet, url, token, ""); r.status != http.StatusOK {
+			if r := call(t, http.MethodPost, url, token, `{"users":["8:x"]}`); r.status != http.StatusOK {
 				t.Fatalf("%d %s", r.status, r.body)
 			}
 		}
-		expect(t, call(t, http.MethodGet, url, token, ""), 429, "rate_limited")
+		expect(t, call(t, http.MethodPost, url, token, `{"users":["8:x"]}`), 429, "rate_limited")
 	}},
 	"different-users": {policy: func(p *presence.Policy) { p.Quotas.TargetsHour = 3 }, cross: func(t *testing.T, n *clocked) {
 		c := connect(t, n.Node, "alice", "e")

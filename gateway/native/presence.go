@@ -2,11 +2,14 @@ package native
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 
+	"rollcall/actors/write"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/internal/jsonout"
@@ -39,6 +42,8 @@ type readItem struct {
 
 	LocationUntil string `json:"locationUntil,omitempty"`
 	TimeZone      string `json:"timeZone,omitempty"`
+
+	messages.DevicesJSON
 }
 
 func (it *readItem) appendJSON(b []byte) []byte {
@@ -48,6 +53,7 @@ func (it *readItem) appendJSON(b []byte) []byte {
 	b = jsonout.Optional(b, `,"freeAt":`, it.FreeAt)
 	b = jsonout.Optional(b, `,"locationUntil":`, it.LocationUntil)
 	b = jsonout.Optional(b, `,"timeZone":`, it.TimeZone)
+	b = it.AppendDevices(b)
 	return append(b, '}')
 }
 
@@ -62,20 +68,26 @@ func (a *API) read(b []byte, w http.ResponseWriter, r *http.Request) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	if err := readable(id, list.Users); err != nil {
+	extras, err := askedExtras(r.URL.Query())
+	if err != nil {
 		return nil, err
 	}
-	read := a.front.Actors.ReadMany
-	if times, err := boolParameter(r.URL.Query(), "times"); err != nil {
-		return nil, err
-	} else if times {
-		read = a.front.Actors.ReadTimes
+	if extras.Devices {
+		err = devicesReadable(id, &list)
+	} else {
+		err = readable(id, list.Users)
 	}
-	if err := a.front.TakeQuery(id); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := a.front.TakeRead(id, len(list.Users)); err != nil {
 		return nil, err
 	}
 	ctx, cancel := requestContext(r)
 	defer cancel()
+	read := func(ctx context.Context, viewer presence.UserID, users []presence.UserID) ([]write.Snapshot, error) {
+		return a.front.Actors.ReadWith(ctx, viewer, users, extras)
+	}
 	snapshots, err := front.ReadGranted(ctx, id, list.Users, read)
 	if err != nil {
 		return nil, err
@@ -96,7 +108,7 @@ func (a *API) read(b []byte, w http.ResponseWriter, r *http.Request) ([]byte, er
 		item := readItem{
 			ItemJSON: messages.Item(front.Name(s.User, id.Tenant), s.Version, s.State), Unknown: unknown[s.User] != "",
 			Since: messages.TimeJSON(s.Since), FreeAt: messages.TimeJSON(s.FreeAt), LocationUntil: messages.TimeJSON(s.LocationUntil),
-			TimeZone: s.TimeZone,
+			TimeZone: s.TimeZone, DevicesJSON: messages.DevicesItem(s.Devices),
 		}
 		if name := names[s.User]; name != "" { // the list may have several addresses of one user
 			item.UserName = cmp.Or(list.Names[i], name)
@@ -143,4 +155,30 @@ func readable(id *auth.Identity, users []presence.UserID) error {
 		}
 	}
 	return front.Require(id, auth.PresenceRead|auth.PresenceReadAll)
+}
+
+// askedExtras returns the optional parts that a read's query asks for.
+func askedExtras(query url.Values) (extras write.Extras, err error) {
+	if extras.Times, err = boolParameter(query, "times"); err != nil {
+		return extras, err
+	}
+	extras.Devices, err = boolParameter(query, "devices")
+	return extras, err
+}
+
+// devicesReadable checks that the token may read the users' devices. Another tenant has at most agreed to show presence.
+func devicesReadable(id *auth.Identity, list *front.UserList) error {
+	if err := front.Require(id, auth.DevicesRead); err != nil {
+		return err
+	}
+	var foreign []int
+	for i, u := range list.Users {
+		if u.Tenant != id.Tenant {
+			foreign = append(foreign, i)
+		}
+	}
+	if len(foreign) > 0 {
+		return front.AboutUsers(messages.ErrForbidden.With("an application reads the devices of its own tenant's users only"), list.Texts, foreign)
+	}
+	return nil
 }

@@ -38,11 +38,20 @@ type Bucket struct {
 
 // Take removes a token if one is available. Otherwise it returns false and the time until the next token is added.
 func (b *Bucket) Take(now time.Time, rate Rate) (ok bool, retryAfter time.Duration) {
+	return b.TakeN(now, rate, 1)
+}
+
+// TakeN is like Take for n tokens, of which it removes all or none. n must not be negative.
+func (b *Bucket) TakeN(now time.Time, rate Rate, n int) (ok bool, retryAfter time.Duration) {
 	if rate.Count < 1 || rate.Per < 1 || rate.Burst < 1 {
 		return false, Never
 	}
-	cost := (int64(rate.Per)-1)/int64(rate.Count) + 1
-	room := cost * min(int64(rate.Burst), math.MaxInt64/cost)
+	each := (int64(rate.Per)-1)/int64(rate.Count) + 1
+	burst := min(int64(rate.Burst), math.MaxInt64/each)
+	if int64(n) > burst {
+		return false, Never
+	}
+	cost, room := each*int64(n), each*burst
 	debt := min(b.settle(now.UnixNano()), room)
 	if debt > room-cost {
 		return false, time.Duration(debt - (room - cost))

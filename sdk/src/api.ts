@@ -9,7 +9,7 @@ import { errorOf, PresenceError } from './errors.js';
 import type { ExplainOptions, Explanation } from './explanation.js';
 import { Http, type Answer } from './http.js';
 import { wireJSON } from './json.js';
-import type { Failure, Presence, RoomMember, Source } from './protocol.js';
+import type { DevicePresence, Failure, Presence, RoomMember, Source } from './protocol.js';
 import { Raw } from './raw.js';
 import { backoff, isOutage, OUTAGE_TRIES, Servers } from './servers.js';
 import { Tokens, type TokenSource } from './tokens.js';
@@ -174,6 +174,14 @@ export class Api extends Raw {
   /** Returns the current presence of any number of users. */
   async read(users: readonly User[]): Promise<Presence[]> {
     return this.#items('/v1/presence', [...new Set(users.map((user) => spelled(user)))]);
+  }
+
+  /**
+   * Returns each user's presence with the chosen status and the devices, in order. It needs an application's token with
+   * Presence.Devices.Read.All.
+   */
+  async readDevices(users: readonly User[]): Promise<DevicePresence[]> {
+    return this.#items('/v1/presence?devices=true', users.map((user) => spelled(user)));
   }
 
   /**

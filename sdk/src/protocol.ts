@@ -47,6 +47,24 @@ export interface Presence {
   forced?: { until?: string; withoutDevice?: true };
 }
 
+/** A user's devices of one kind. If some of them are connected, it describes only those. */
+export interface DeviceUse {
+  device: DeviceKind | 'App' | 'Unknown';
+  /** False in the grace period, asleep, in the background, and for an application's session. */
+  connected: boolean;
+  availability: Availability;
+  /** The last report of activity, in RFC 3339. Missing if last seen is off. */
+  lastActive?: string;
+}
+
+/** A user's presence with what a backend needs to decide whether to send a push. */
+export interface DevicePresence extends Presence {
+  /** The preferred or planned status that is in force, also without a device. `Offline` means that the user appears offline. */
+  chosen?: { availability: Availability; activity: Activity; until?: string };
+  /** Empty if the user has none. Missing if nothing is known, also of `chosen`. */
+  devices?: DeviceUse[];
+}
+
 // The sources that can be published, each with the pairs of availability and activity that it accepts.
 
 type Plain<A extends Availability & Activity> = A extends A ? { availability: A; activity?: A } : never;

@@ -234,7 +234,7 @@ func (a *anybody) tokenOf(c *calls.Call) string {
 		claims = map[string]any{
 			"oid": calls.GUID(1<<40 + c.App), "azp": "application-" + strconv.Itoa(c.App), "idtyp": "app", "roles": []string{
 				"Presence.Read.All", "Presence.ReadWrite.All", "Presence.Sources.ReadWrite.All",
-				"Presence.Changes.Read.All", "Presence.Policy.ReadWrite.All",
+				"Presence.Changes.Read.All", "Presence.Policy.ReadWrite.All", "Presence.Devices.Read.All",
 			},
 		}
 	}

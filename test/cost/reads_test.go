@@ -82,8 +82,9 @@ func startProduct(b *testing.B, nodes, users int) *product {
 	}
 	b.Cleanup(p.client.CloseIdleConnections)
 	p.url = all[0].URL
+	const scopes = "Presence.Read.All Presence.ReadWrite.All Presence.Changes.Read.All Presence.Devices.Read.All"
 	for n := range 256 {
-		p.apps = append(p.apps, ownToken(fmt.Sprintf(`"rollcall_app":"app%d"`, n)))
+		p.apps = append(p.apps, ownToken(fmt.Sprintf(`"rollcall_app":"app%d","scope":%q`, n, scopes)))
 	}
 	const inFlight = 32
 	var publishers sync.WaitGroup
@@ -138,6 +139,9 @@ func BenchmarkRead(b *testing.B) {
 				ids := list(users, ",", func(n int) string { return strconv.Quote(guid(n)) })
 				b.Run(fmt.Sprint("native/users=", users), func(b *testing.B) {
 					p.measure(b, "POST", "/v1/presence", `{"users":[`+ids+`]}`, `"availability":"Busy"`, users)
+				})
+				b.Run(fmt.Sprint("devices/users=", users), func(b *testing.B) {
+					p.measure(b, "POST", "/v1/presence?devices=true", `{"users":[`+ids+`]}`, `"connected":`, users)
 				})
 				b.Run(fmt.Sprint("graph/users=", users), func(b *testing.B) {
 					p.measure(b, "POST", "/v1.0/communications/getPresencesByUserId", `{"ids":[`+ids+`]}`, `"availability":"Busy"`, users)

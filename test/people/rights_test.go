@@ -32,7 +32,7 @@ const (
 	watchers    = "user grantee read write "
 	bulkReaders = "user read admin foreign " // Graph takes Presence.ReadWrite.All only for one user
 	readers     = "user read directory scim connector admin "
-	anyToken    = owners + "nobody wall read write sources changes policy directory scim connector admin foreign "
+	anyToken    = owners + "nobody wall read write sources changes devices policy directory scim connector admin foreign "
 	anybody     = anyToken + "anonymous leaver "
 	setsOwn     = "user grantee switch "
 	sessionBody = `{"sessionId":"s","availability":"Busy","activity":"InACall"}`
@@ -54,6 +54,7 @@ func rights() []row {
 		{"POST /v1/ids", `{"users":["ADA"]}`, anyToken},
 		{"GET /v1/presence?times=true&user=SELF", "", owners + watchers + "wall admin foreign"},
 		{"GET /v1/presence?times=true&user=ADA", "", watchers + "wall admin foreign"},
+		{"GET /v1/presence?devices=true&user=SELF", "", "devices"}, {"POST /v1/presence?devices=true", `{"users":["ADA"]}`, "devices"},
 		{"POST /v1/presence", `{"users":["SELF","ADA"]}`, watchers + "wall admin foreign"},
 		{"POST /v1/publish", `{"user":"SELF","source":"note","note":"x"}`, setsOwn + "write admin"},
 		{"POST /v1/publish", `{"user":"ADA","source":"location","key":"scheduled","locationType":"unspecified"}`, "write sources connector admin"},
@@ -158,7 +159,7 @@ func (n *node) callers() map[string]string {
 		"admin":   n.operatorKey("policy,read,write"),
 		"foreign": sign(claims{"iss": guidIssuer, "tid": other.String(), "idtyp": "app", "roles": (^auth.Scope(0)).Names()}),
 	}
-	for _, scope := range []string{"read", "wall", "write", "sources", "changes", "policy", "directory", "scim", "connector"} {
+	for _, scope := range []string{"read", "wall", "write", "sources", "changes", "devices", "policy", "directory", "scim", "connector"} {
 		all[scope] = n.operatorKey(scope)
 	}
 	return all

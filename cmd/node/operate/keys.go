@@ -29,7 +29,7 @@ type Keys struct {
 type KeysCreate struct {
 	Name             string `arg:"" help:"What the key is for, such as reception-display."`
 	adminapi.Inquiry `embed:""`
-	Scope            []string `required:"" placeholder:"SCOPE" help:"What the key may do: read (presence and the directory), wall (only what a wall display shows), write (anybody's presence), sources (calendars, calls, locations), changes (the feed), policy, directory (read it), scim, connector (all that rollcall connectors needs), or the name of an application's permission."`
+	Scope            []string `required:"" placeholder:"SCOPE" help:"What the key may do: read (presence and the directory), wall (only what a wall display shows), write (anybody's presence), sources (calendars, calls, locations), changes (the feed), devices (whether to send a push), policy, directory (read it), scim, connector (all that rollcall connectors needs), or the name of an application's permission."`
 	AllTenants       bool     `help:"Let the key act in every tenant. A request names its tenant in the header Rollcall-Tenant."`
 	Expires          *string  `placeholder:"TIME" help:"When the key stops working: 90d, 2030-03-01, 'tomorrow 9:00'. Default: never."`
 }

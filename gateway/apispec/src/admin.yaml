@@ -337,7 +337,7 @@ paths:
       <<: *admin
       parameters:
         - {name: name, in: query, required: true, schema: *string}
-        - {name: scope, in: query, required: true, description: "Separated by commas: read, wall, write, sources, changes, policy, directory, scim, connector, or names of an application's permissions.", schema: *string}
+        - {name: scope, in: query, required: true, description: "Separated by commas: read, wall, write, sources, changes, devices, policy, directory, scim, connector, or names of an application's permissions.", schema: *string}
         - {name: expires, in: query, description: The time at which the key stops working. The default is never., schema: *string}
         - {name: group, in: query, description: "The id of the group that a wall display will show, or * for everybody. The list of keys names it. It limits nothing.", schema: *string}
         - &allTenants {name: allTenants, in: query, description: "The key acts in all tenants, and has the tenant *.", schema: *boolean}

@@ -40,6 +40,7 @@ paths:
       parameters:
         - {name: user, in: query, required: true, description: "About 200 users fit into a URL. For more, use POST.", schema: &users {type: array, items: {type: string}}}
         - &times {name: times, in: query, description: Adds since and freeAt to the items., schema: {type: boolean}}
+        - &devices {name: devices, in: query, description: Adds chosen and devices to the items. Needs Presence.Devices.Read.All., schema: {type: boolean}}
       responses: &presences
         "200": {description: "One item for each user, in their order.", content: {application/json: {schema: {$ref: "#/components/schemas/PresenceList"}}}}
         default: *error
@@ -47,7 +48,7 @@ paths:
       operationId: readPresence
       tags: [presence]
       summary: Read the presence of up to 650 users.
-      parameters: [*times]
+      parameters: [*times, *devices]
       requestBody: &userList {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/UserList"}}}}
       responses: *presences
   /v1/ids:

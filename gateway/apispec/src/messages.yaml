@@ -11,7 +11,7 @@ components:
       x-extensible-enum: &activities [ACTIVITIES] # filled in from the table in package presence
     PublishedAvailability: {type: string, enum: *availabilities}
     PublishedActivity: {type: string, enum: *activities}
-    Device: {type: string, x-extensible-enum: [Desktop, Web, Mobile, App]}
+    Device: {type: string, x-extensible-enum: [Unknown, Desktop, Web, Mobile, App]}
     ClientDevice: {type: string, enum: [Desktop, Web, Mobile]}
     LocationType: {type: string, x-extensible-enum: [Unspecified, Office, Remote, TimeOff]}
     LocationSource: {type: string, x-extensible-enum: [Manual, Scheduled, Automatic]}
@@ -53,12 +53,31 @@ components:
         freeAt: {<<: *time, description: In a read with times only. When the running chain of meetings ends.}
         locationUntil: {<<: *time, description: In the user's own read with times only. When the manual location ends.}
         timeZone: {type: string, description: In a read with times only. That of working hours with showReturn.}
+        chosen: {$ref: "#/components/schemas/Chosen"}
+        devices: {type: array, items: {$ref: "#/components/schemas/DeviceUse"}, description: "In a read with devices only. Empty if the user has none, and missing if nothing is known."}
         unknown: {type: boolean, description: "In a read only. The name has never had a presence, or another user signs in with the id."}
     Note:
       type: object
       description: The times are present only when users read their own presence.
       required: [content]
       properties: {content: {type: string}, pinned: {type: boolean}, published: *time, expiry: *time}
+    Chosen:
+      type: object
+      description: In a read with devices only. The preferred or planned status that is in force, also without a device.
+      required: [availability, activity]
+      properties:
+        availability: {$ref: "#/components/schemas/Availability", description: Offline means that the user appears offline.}
+        activity: {$ref: "#/components/schemas/Activity"}
+        until: *time
+    DeviceUse:
+      type: object
+      description: A user's devices of one kind. If some of them are connected, it describes only those.
+      required: [device, availability, connected]
+      properties:
+        device: {$ref: "#/components/schemas/Device"}
+        availability: {$ref: "#/components/schemas/Availability"}
+        connected: {type: boolean, description: "False in the grace period, asleep, in the background, and for an application's session."}
+        lastActive: {<<: *time, description: The last report of activity. Missing if last seen is off.}
     OutOfOffice: {type: object, properties: {message: {type: string}}}
     Location:
       type: object

@@ -10,7 +10,7 @@
 //	GET  <base>/jwks                               the public key
 //	GET  <base>/token?user=alice                   {"access_token": .., "expires_in": 3600}
 //	POST <base>/token   user=alice                 the same
-//	     <base>/token?app=1[&tenant=<id>]          the demo application, all its scopes
+//	     <base>/token?app=1[&tenant=<id>]          the demo application
 //
 // <base> is the path of the issuer's URL, which is /dev in a node. A verifier in the same process uses [Issuer.Keys]
 // instead of HTTP, so the two can start in any order.

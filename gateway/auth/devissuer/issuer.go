@@ -111,8 +111,8 @@ func (i *Issuer) UserToken(login string, life time.Duration) (string, error) {
 	})
 }
 
-// AppToken returns a token with all application scopes for the demo application in tenant t. It returns ErrUnknown
-// unless t is a demo tenant.
+// AppToken returns a token of the demo application in tenant t, for presence, the feed and the policy. It returns
+// ErrUnknown unless t is a demo tenant.
 func (i *Issuer) AppToken(t presence.TenantID, life time.Duration) (string, error) {
 	if t != HomeTenant && t != GuestTenant {
 		return "", fmt.Errorf("%w: tenant %s", ErrUnknown, t)

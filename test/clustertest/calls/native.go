@@ -57,6 +57,9 @@ var native = []func(*maker) Call{
 	func(m *maker) Call {
 		return m.somebodys(Call{Transport: HTTP, Method: "GET", Path: "/v1/presence?times=true&user={{user}}"})
 	},
+	func(m *maker) Call {
+		return Call{Transport: HTTP, Method: "GET", Path: "/v1/presence?devices=true&user={{user}}", User: m.IntN(m.users), App: 1 + m.IntN(apps)}
+	},
 	read("/v1/me"), read("/v1/people?q=a"), read("/v1/people/{{guid}}"), read("/v1/people/{{guid}}/photo"),
 	read("/v1/groups"), read("/v1/groups/{{guid}}"), read("/v1/groups/{{guid}}/members"),
 	func(m *maker) Call { return m.block("PUT", "true") },

@@ -235,7 +235,7 @@ func compareType(t *testing.T, d *description, schema place, of reflect.Type) {
 		compareType(t, d, schema.at("properties", name), f.Type)
 	}
 	if schema == schemas.at("Presence") {
-		sometimes = append(sometimes, "unknown", "since", "freeAt", "locationUntil", "timeZone") // a read adds them
+		sometimes = append(sometimes, "unknown", "since", "freeAt", "locationUntil", "timeZone", "chosen", "devices") // a read adds them
 	}
 	required, optional := d.fields(schema)
 	expectEqual(t, "required fields of "+of.String(), required, always)
@@ -248,7 +248,7 @@ func TestEveryValueIsDescribed(t *testing.T) {
 	values := func(name string) []string { return texts(d.get(schemas.at(name))["enum"]) }
 	expectEqual(t, "availability", values("Availability"), namesFrom[presence.Availability](0))
 	expectEqual(t, "activity", values("Activity"), namesFrom[presence.Activity](0))
-	expectEqual(t, "device", values("Device"), namesFrom[presence.Device](1))
+	expectEqual(t, "device", values("Device"), namesFrom[presence.Device](0))
 	expectEqual(t, "location type", values("LocationType"), namesFrom[presence.LocationType](0))
 	expectEqual(t, "location source", values("LocationSource"), namesFrom[presence.Source](1))
 	expectEqual(t, "error codes", values("ErrorCode"), submatches(`"(\w+)": +http\.Status`, readSource(t, "gateway/front/errors.go")))

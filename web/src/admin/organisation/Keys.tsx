@@ -35,6 +35,7 @@ const permissions: Record<string, string> = {
   'Presence.ReadWrite.All': 'sets statuses',
   'Presence.Sources.ReadWrite.All': 'reports meetings and calls',
   'Presence.Changes.Read.All': 'follows every change',
+  'Presence.Devices.Read.All': 'sees devices, also of those who appear offline',
   'Presence.Policy.ReadWrite.All': 'changes the privacy rules',
   'Presence.CalendarLinks.Read.All': 'reads calendar links',
   'Presence.Connectors.ReadWrite.All': 'runs connectors',
