@@ -49,7 +49,7 @@ var outsideSystems = map[string]struct {
 const clusterSettings = "join cluster roles zone secrets expect gossip-listen peer-listen gossip-advertise peer-advertise"
 
 // localSettings add nothing that a running node depends on.
-const localSettings = `name listen admin-listen redirect-listen data dev dev-key public-url origin max-sockets max-sockets-per-address max-handshakes log
+const localSettings = `name listen admin-listen redirect-listen data dev dev-key public-url origin max-sockets max-sockets-per-address max-handshakes max-app-reads log
 	log-level log-requests fsync ack min-copies reset-data accept-user-ids feed-retention ping-after place-clients trace-ratio token-issuer token-audience
 	audience tenant tenant-claim user-claim user-permissions grant service-account scope-prefix audience-claim issuer-alias default-policy
 	store-names page-url page-scope page-parameter directory-on agent-client-id agent-downloads trusted-proxy proxy-protocol
