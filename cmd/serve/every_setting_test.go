@@ -258,7 +258,8 @@ func TestEveryMistakeIsReportedInOneRun(t *testing.T) {
 	// These values parse but are invalid.
 	wrong := map[string]string{
 		"name": "a b", "listen": "8080", "admin-listen": "8081", "redirect-listen": "80", "admin-token-file": "gone", "public-url": "presence", "tls-cert": "tokens",
-		"ping-after": "16s", "max-sockets": "-1", "max-sockets-per-address": "0", "max-handshakes": "-1", "min-copies": "9", "log-level": "loud",
+		"ping-after": "16s", "max-sockets": "-1", "max-sockets-per-address": "0", "max-handshakes": "-1",
+		"max-app-reads": "649", "min-copies": "9", "log-level": "loud",
 		"otlp-endpoint": "collector", "trace-ratio": "2", "issuer": "id.example", "tenant": "b=x", "user-claim": "b=x", "trusted-proxy": "proxy",
 		"gossip-listen": "7946", "peer-listen": "7947", "join": "n2", "cluster": "Berlin", "roles": "owner", "zone": "a/b", "secrets": "gone",
 		"expect": "-1", "drain-timeout": "2h", "drain-delay": "2h", "handover-timeout": "2h", "feed-retention": "1s",
