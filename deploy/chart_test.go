@@ -65,7 +65,7 @@ func TestChart(t *testing.T) {
 // helm upgrade --reuse-values takes no defaults from the new chart.
 func TestChartWorksWithTheValuesOfTheLastRelease(t *testing.T) {
 	begin(t)
-	if got, want := render(t, "drain.handoverSeconds=null"), render(t, "drain.delaySeconds=5"); !reflect.DeepEqual(got, want) {
+	if got, want := render(t, "drain.handoverSeconds=null,gateways=null"), render(t, "drain.delaySeconds=5"); !reflect.DeepEqual(got, want) {
 		t.Errorf("without the values that are new since then, the nodes get other settings:\n%v", got["ConfigMap/rollcall"].at("data"))
 	}
 }
@@ -181,6 +181,57 @@ func TestChartRunsConnectors(t *testing.T) {
 	}
 }
 
+func TestChartRunsAPoolOfGateways(t *testing.T) {
+	begin(t)
+	const values = "podMonitor.enabled=true,backup.enabled=true,gateways.resources.limits.memory=4Gi,gateways.replicas="
+	if off := render(t, values+"0"); !reflect.DeepEqual(off, render(t, "podMonitor.enabled=true,backup.enabled=true,gateways=null")) ||
+		strings.Contains(off["StatefulSet/rollcall"].text("spec"), "ROLLCALL_ROLES") {
+		t.Error("the values of a pool without pods change the objects")
+	}
+	objects := render(t, values+"2")
+	stores, gateways := objects["StatefulSet/rollcall"].at("spec"), objects["StatefulSet/rollcall-gateways"].at("spec")
+	for name, want := range map[string][2]bool{
+		"StatefulSet/rollcall spec.selector.matchLabels":                  {true, false},
+		"StatefulSet/rollcall-gateways spec.selector.matchLabels":         {false, true},
+		"Service/rollcall spec.selector":                                  {false, true},
+		"Service/rollcall-nodes spec.selector":                            {true, false},
+		"Service/rollcall-admin spec.selector":                            {true, false},
+		"PodDisruptionBudget/rollcall spec.selector.matchLabels":          {true, false},
+		"PodDisruptionBudget/rollcall-gateways spec.selector.matchLabels": {false, true},
+	} {
+		object, path, _ := strings.Cut(name, " ")
+		selector := objects[object].at(path)
+		if got := [2]bool{selects(selector, stores), selects(selector, gateways)}; got != want {
+			t.Errorf("%s selects the storing pods and the gateways: %v, want %v", object, got, want)
+		}
+	}
+	policy := objects["NetworkPolicy/rollcall"].at("spec")
+	peers := policy.at("ingress").list()[1].at("from").list()[0]
+	for _, selector := range []doc{policy.at("podSelector"), peers.at("podSelector"), objects["PodMonitor/rollcall"].at("spec.selector")} {
+		has(t, selector.text("matchExpressions"), "key:app.kubernetes.io/name", "operator:In", "values:[rollcall rollcall-gateways]")
+		if labels := selector.at("matchLabels"); !selects(labels, stores) || !selects(labels, gateways) {
+			t.Errorf("%v does not select all nodes", selector)
+		}
+	}
+	summary := func(set doc) string {
+		node := set.at("template.spec.containers").named("rollcall")
+		return strings.Join([]string{set.text("replicas"), node.at("env").named("ROLLCALL_ROLES").text("value"), node.text("resources.limits.memory")}, " ")
+	}
+	has(t, summary(stores), "3 presence 1Gi")
+	has(t, summary(gateways), "2 gateway 4Gi")
+	if gateways.at("volumeClaimTemplates").value != nil || gateways.at("template.spec.volumes").named("data").at("emptyDir").value == nil {
+		t.Error("the gateways have claims, or no data directory")
+	}
+	for _, set := range []string{"StatefulSet/rollcall", "StatefulSet/rollcall-gateways"} {
+		if render(t, values+"5")[set].text("spec.template") != objects[set].text("spec.template") {
+			t.Errorf("more gateways replace the pods of %s", set)
+		}
+	}
+	if got := render(t, values+"2,restore.from=/backups")["StatefulSet/rollcall-gateways"].text("spec.replicas"); got != "0" {
+		t.Errorf("%s gateways run during a restore, and keep the former cluster's identity", got)
+	}
+}
+
 func selects(selector, set doc) bool {
 	for label, value := range selector.fields() {
 		if set.at("template.metadata.labels").fields()[label] != value {
@@ -193,17 +244,20 @@ func selects(selector, set doc) bool {
 func TestChartRefusesWrongValues(t *testing.T) {
 	begin(t)
 	for values, says := range map[string]string{
-		"config.issuer=":               "config.issuer is required",
-		"image.repository=":            "image.repository is required",
-		"config.listen=:80":            "set by the chart",
-		"config.expect=3":              "less than replicas",
-		"config.expect=2,replicas=1":   "less than replicas",
-		"config.Admin_Listen=:80":      "set by the chart",
-		"config.Audience=b":            "two spellings",
-		"config.tenant=false":          "quote it",
-		"image.digest=0123":            "digest",
-		"zoneAware=true,config.zone=a": "set by the chart",
-		"replicaCount=5":               "replicaCount",
+		"config.issuer=":                           "config.issuer is required",
+		"image.repository=":                        "image.repository is required",
+		"config.listen=:80":                        "set by the chart",
+		"config.expect=3":                          "less than replicas",
+		"config.expect=2,replicas=1":               "less than replicas",
+		"config.Admin_Listen=:80":                  "set by the chart",
+		"config.Audience=b":                        "two spellings",
+		"config.tenant=false":                      "quote it",
+		"image.digest=0123":                        "digest",
+		"zoneAware=true,config.zone=a":             "set by the chart",
+		"gateways.replicas=-1":                     "replicas",
+		"gateways.storage.size=1Gi":                "storage",
+		"gateways.replicas=2,config.roles=gateway": "set by the chart",
+		"replicaCount=5":                           "replicaCount",
 	} {
 		fails(t, says, template(t, values)...)
 	}

@@ -49,6 +49,16 @@ resources:
   requests: {cpu: 500m, memory: 1Gi}
   limits: {memory: 1Gi}
 
+# Pods that only serve clients, and have no volume. With any, the service leads to them alone, and the other pods only store
+# users. Run at least two, since they are replaced one at a time.
+gateways:
+  replicas: 0
+  # Each of these replaces the value of the same name, unless it is empty.
+  resources: {}
+  antiAffinity: ""
+  nodeSelector: {}
+  tolerations: []
+
 service:
   type: ClusterIP
   port: 8080

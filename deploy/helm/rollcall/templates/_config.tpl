@@ -15,6 +15,7 @@
 }}
 {{- $reserved := concat (keys $own) (list "data" "name" "expect-file" "handover-timeout" "gossip-listen" "peer-listen" "tls-cert" "tls-key" "admin-tls-cert" "admin-tls-key" "page-client-secret-file") }}
 {{- if .Values.zoneAware }}{{ $reserved = append $reserved "zone" }}{{ end }}
+{{- if include "rollcall.gateways" . }}{{ $reserved = append $reserved "roles" }}{{ end }}
 {{- $numbers := list "ack" "expect" "max-app-reads" "max-handshakes" "max-sockets" "max-sockets-per-address" "min-copies" "trace-ratio" }}
 {{- $switches := list "acme" "dev" "directory-on" "fsync" "ldap-ignore-referrals" "ldap-starttls" "log-requests" "page" "place-clients" "proxy-protocol" "reset-data" "store-names" "token-strict" }}
 {{- $config := dict }}

@@ -6,15 +6,13 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "rollcall.labels" . | nindent 4 }}
 spec:
-  podSelector:
-    matchLabels: {{- include "rollcall.selector" . | nindent 6 }}
+  podSelector: {{- include "rollcall.allNodes" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - ports:
         - {port: 8080, protocol: TCP}
     - from:
-        - podSelector:
-            matchLabels: {{- include "rollcall.selector" . | nindent 14 }}
+        - podSelector: {{- include "rollcall.allNodes" . | nindent 12 }}
       ports:
         - {port: 7946, protocol: TCP}
         - {port: 7946, protocol: UDP}

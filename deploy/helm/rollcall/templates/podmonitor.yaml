@@ -7,8 +7,7 @@ metadata:
   labels: {{- include "rollcall.labels" . | nindent 4 }}
     {{- with .Values.podMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
-  selector:
-    matchLabels: {{- include "rollcall.selector" . | nindent 6 }}
+  selector: {{- include "rollcall.allNodes" . | nindent 4 }}
   podMetricsEndpoints:
     - port: admin
       {{- with .Values.adminTLSSecret }}

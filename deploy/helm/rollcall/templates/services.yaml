@@ -10,7 +10,7 @@ spec:
   {{- if ne .Values.service.type "ClusterIP" }}
   externalTrafficPolicy: Local # preserves client addresses, which the connection limits use
   {{- end }}
-  selector: {{- include "rollcall.selector" . | nindent 4 }}
+  selector: {{- include "rollcall.clientSelector" . | nindent 4 }}
   ports:
     - {name: {{ empty .Values.tlsSecret | ternary "http" "https" }}, port: {{ .Values.service.port }}, targetPort: clients}
 ---

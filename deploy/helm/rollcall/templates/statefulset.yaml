@@ -1,7 +1,19 @@
+{{ include "rollcall.statefulSet" . }}
+{{- if include "rollcall.gateways" . }}
+{{- /* The gateways are the same set with their own labels, and with their own values in place of the storing nodes'. */}}
+{{- $values := deepCopy .Values }}
+{{- range $name, $value := .Values.gateways }}
+  {{- if $value }}{{ $values = set $values $name $value }}{{ end }}
+{{- end }}
+---
+{{ include "rollcall.statefulSet" (dict "Values" $values "Release" .Release "Chart" .Chart "Gateways" true "Stores" .) }}
+{{- end }}
+
+{{- define "rollcall.statefulSet" -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "rollcall.name" . }}
+  name: {{ include (.Gateways | empty | ternary "rollcall.name" "rollcall.gatewayName") . }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "rollcall.labels" . | nindent 4 }}
 spec:
@@ -15,7 +27,7 @@ spec:
     metadata:
       labels: {{- merge (include "rollcall.labels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
-        checksum/config: {{ omit (include "rollcall.config" . | fromJson) "expect" | toJson | sha256sum | quote }}
+        checksum/config: {{ omit (include "rollcall.config" (.Stores | default .) | fromJson) "expect" | toJson | sha256sum | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       terminationGracePeriodSeconds: {{ add .Values.drain.delaySeconds (max .Values.drain.timeoutSeconds (include "rollcall.handoverSeconds" .)) 15 }}
@@ -69,6 +81,9 @@ spec:
             - {name: ROLLCALL_CONFIG, value: /etc/rollcall/config/rollcall.yaml}
             - {name: ROLLCALL_EXPECT_FILE, value: /etc/rollcall/config/expect}
             - {name: ROLLCALL_HANDOVER_TIMEOUT, value: "{{ include "rollcall.handoverSeconds" . }}s"}
+            {{- if include "rollcall.gateways" . }}
+            - {name: ROLLCALL_ROLES, value: {{ .Gateways | empty | ternary "presence" "gateway" }}}
+            {{- end }}
             {{- if .Values.zoneAware }}
             - name: ROLLCALL_ZONE
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
@@ -164,6 +179,9 @@ spec:
           configMap: {name: {{ quote . }}}
         {{- end }}
         {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+  {{- if .Gateways }}
+        - {name: data, emptyDir: {}} # a gateway fetches all that it keeps from the storing nodes
+  {{- else }}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -174,3 +192,5 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ .Values.storage.size | quote }}}
+{{- end }}
+{{- end }}
