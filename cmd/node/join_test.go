@@ -308,6 +308,32 @@ func TestJoinAClusterThatWasMadeByHand(t *testing.T) {
 	})
 }
 
+func TestAPoolGrowsFromSetupWithOwnTokens(t *testing.T) {
+	t.Parallel()
+	a, gateway := newMachine(t), newMachine(t)
+	saveIn(t, a.dir, "rollcall.yaml", "fsync: false\n")
+	tool(t, "setup", "--yes", "--config", a.config, "--address", "presence.example.com", "--https", "proxy", "--listen", a.host+":25080",
+		"--admin-listen", a.host+":25081", "--provider", "own", "--tenant-claim", "org")
+	line := a.invite()
+	a.start()
+	testkit.Must(t, gateway.join(line, "--roles", "gateway"))
+	gateway.start()
+
+	token := func(claims string) string {
+		return strings.TrimSpace(tool(t, "token", "sign", "--secret-file", a.dir+"/token-secret", claims))
+	}
+	awaitText(t, func() string {
+		_, body := request(t, http.MethodPost, "http://"+gateway.host+":25080/v1/publish", token(`{"sub":"1","org":"acme"}`), `{"source":"note","note":"Lunch"}`)
+		return body
+	}, `"version"`)
+	for org, sees := range map[string]bool{"acme": true, "globex": false} {
+		_, body := request(t, http.MethodGet, "http://"+a.host+":25080/v1/presence?user=1", token(`{"rollcall_app":"backend","org":"`+org+`"}`), "")
+		if strings.Contains(body, "Lunch") != sees {
+			t.Errorf("%s reads %s", org, body)
+		}
+	}
+}
+
 func TestGatewayJoinsAndRenewsWithoutTheAuthoritysKey(t *testing.T) {
 	t.Parallel()
 	a, gateway := newMachine(t), newMachine(t)

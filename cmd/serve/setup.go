@@ -15,3 +15,6 @@ func (s *Flags) SignIn() (*signin.Config, auth.Config, error) {
 	trust.KeyFile = "" // saved keys would hide that the issuer is unreachable
 	return page, trust, errors.Join(errPage, errTrust)
 }
+
+// CheckTokens is the part of Verify that is about tokens and their claims. The setup command asks again after an error.
+func (s *Flags) CheckTokens() error { return s.checkIssuers() }

@@ -20,11 +20,18 @@ func (s *setup) askProvider() error {
 	for _, p := range providers {
 		options = append(options, option{p.name, p.title})
 	}
+	options = append(options, ownBackend)
 	guess := ""
-	if known := cmp.Or(s.Issuer, s.oldIDs.Issuer); known != "" {
+	switch known := cmp.Or(s.Issuer, s.oldIDs.Issuer); {
+	case known == ownBackend.name, hasOwnTokens(s.TokenKey, s.TokenSecretFile):
+		guess = ownBackend.name
+	case known != "":
 		guess = providerOf(issuerURL(known)).name
 	}
 	if err := s.choose(&s.Provider, "--provider", "Where do your people sign in? If nowhere yet, choose dex", guess, options); err != nil {
+		return err
+	}
+	if err := s.checkKindOfTokens(); err != nil || s.Provider == ownBackend.name {
 		return err
 	}
 	s.provider = providers[slices.IndexFunc(providers, func(p provider) bool { return p.name == s.Provider })]

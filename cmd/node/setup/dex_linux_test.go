@@ -138,6 +138,18 @@ func (c *terminal) answer(pairs ...string) {
 	}
 }
 
+func TestInATerminalWithOwnTokens(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.writePublicKey("backend.pem")
+	c := m.terminal("--address=http://"+m.listen, "--https=proxy", "--trusted-proxy=127.0.0.1", "--listen="+m.listen, "--admin-listen="+m.admin)
+	c.answer("Where do your people sign in", "own\r", `backend sign\? \[secret\]`, "keys\r", "File with the public keys", m.path("secret.txt")+"\r",
+		`(?s)Try again.*backend sign\? \[keys\]`, "\r", "File with the public keys", m.path("backend.pem")+"\r",
+		`or none \[none\]`, "jti\r", `(?s)this claim changes.*or none \[jti\]`, "org\r", "your web app", "https://app.example.com\r", "Write them", "\r")
+	c.await(success)
+	want(t, m.config(), "token-key: "+m.path("token-key"), "tenant-claim: org", "https://app.example.com", "no:token-secret-file")
+}
+
 func TestInATerminalWithDexAndPasswords(t *testing.T) {
 	t.Parallel()
 	m, dexPort := newMachine(t), portOf(freeAddress(t))

@@ -88,6 +88,14 @@ func (d *draft) values(name string) []string {
 	return nil
 }
 
+// planned returns a setting's values after the changes, or nil.
+func (d *draft) planned(name string) []string {
+	if i := slices.IndexFunc(d.changes, func(s setting) bool { return s.name == name }); i >= 0 {
+		return d.changes[i].values
+	}
+	return d.values(name)
+}
+
 func (d *draft) has(name string) bool { return len(d.values(name)) > 0 }
 
 // set gives a setting its values, or removes it if there are none.
@@ -133,12 +141,11 @@ func (d *draft) text() (string, error) {
 // newSecrets returns the path of each setting that will name one of d.secrets.
 func (d *draft) newSecrets() map[string]string {
 	paths := map[string]string{}
-	for _, name := range []string{"tls-cert", "tls-key", "admin-tls-cert", "admin-tls-key", "acme-ca-file", "page-client-secret-file", "admin-token-file"} {
-		values := d.values(name)
-		if i := slices.IndexFunc(d.changes, func(s setting) bool { return s.name == name }); i >= 0 {
-			values = d.changes[i].values
-		}
-		if path := strings.Join(values, ""); d.secrets[path] != "" {
+	for _, name := range []string{
+		"tls-cert", "tls-key", "admin-tls-cert", "admin-tls-key", "acme-ca-file", "page-client-secret-file", "admin-token-file",
+		"token-key", "token-secret-file",
+	} {
+		if path := strings.Join(d.planned(name), ""); d.secrets[path] != "" {
 			paths[name] = path
 		}
 	}

@@ -15,10 +15,14 @@ import (
 // presentScheme returns the settings that decide users' ids. If the file has no issuer, as after the package was purged,
 // the data directory may still know them.
 func presentScheme(old *serve.Flags) (userids.Scheme, error) {
-	if len(old.Issuer) > 0 {
+	issuer := cmp.Or(old.Issuer...)
+	if issuer == "" && hasOwnTokens(old.TokenKey, old.TokenSecretFile) {
+		issuer = ownBackend.name
+	}
+	if issuer != "" {
 		_, trust, _ := old.SignIn() // the page need not be set up yet
-		m := trust.Mappings[old.Issuer[0]]
-		return userids.Scheme{Issuer: old.Issuer[0], Tenant: m.Tenant, TenantClaim: m.TenantClaim, UserClaim: m.UserClaim}, nil
+		m := trust.Mappings[issuer]
+		return userids.Scheme{Issuer: issuer, Tenant: m.Tenant, TenantClaim: m.TenantClaim, UserClaim: m.UserClaim}, nil
 	}
 	stored, err := userids.Read(old.Data)
 	if len(stored) > 0 {
@@ -177,7 +181,7 @@ func (s *setup) setUserClaim(ids userids.Scheme, claim, implied string) error {
 	}
 	s.say("\n! The users in %s may get new ids, and would then lose their notes,\n  blocks and settings.\n    before: %s\n    now:    %s", s.old.Data, before, ids)
 	if !s.NewUserIDs && !s.confirm("Go on all the same?", false) {
-		return fmt.Errorf("%w: keep the issuer and the user claim, or give --new-user-ids", errStopped)
+		return fmt.Errorf("%w: keep the issuer and the claims, or give --new-user-ids", errStopped)
 	}
 	s.draft.set("accept-user-ids", userids.Schemes{ids}.Fingerprint())
 	return nil

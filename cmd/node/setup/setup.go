@@ -1,6 +1,7 @@
 // Package setup implements the commands that write the configuration of a node.
 //
 //	setup:  address, HTTPS ─▶ provider, client ─▶ test sign-in ─▶ user claim ─▶ check ─▶ write
+//	        or, for own tokens: secret or keys ─▶ tenant claim ─▶ origin ─▶ check ─▶ write
 //	invite: the first time, create secrets ─▶ check ─▶ write ─▶ restart; then record an invitation
 //	join:   preview ─▶ check clock, settings and ports ─▶ redeem ─▶ create secrets ─▶ check ─▶ write ─▶ start
 //
@@ -42,7 +43,7 @@ type Command struct {
 	Listen        string `placeholder:"HOST:PORT" help:"Where the node listens. Default: the port of --address, or 8080 behind a proxy."`
 	AdminListen   string `placeholder:"HOST:PORT" help:"Where the node serves the admin page. Default: port 8081."`
 
-	Provider         string `placeholder:"NAME" help:"entra, google, keycloak, okta, auth0, zitadel, dex, gitlab, cognito, adfs, duende, authelia, authentik or other. Default: what --issuer suggests."`
+	Provider         string `placeholder:"NAME" help:"entra, google, keycloak, okta, auth0, zitadel, dex, gitlab, cognito, adfs, duende, authelia, authentik or other; own if your backend signs the tokens. Default: what the other flags suggest."`
 	Issuer           string `placeholder:"URL" help:"The provider's issuer."`
 	ClientID         string `name:"client-id" placeholder:"ID" help:"Id of the client that you have registered there."`
 	ClientSecretFile string `placeholder:"FILE" help:"File with that client's secret. It is copied."`
@@ -50,6 +51,11 @@ type Command struct {
 	SignIn           bool   `default:"true" negatable:"" help:"Wait for a test sign-in in a browser."`
 	UserClaim        string `placeholder:"CLAIM" help:"Claim that names the user. Default: the present one, or a proposal from the test sign-in."`
 	NewUserIDs       bool   `name:"new-user-ids" help:"Allow another issuer or user claim on a node that has run, although its users may get new ids."`
+
+	TokenSecretFile string `name:"token-secret-file" placeholder:"FILE" help:"With own: secrets with which your backend signs. The file is copied. Default: a new secret, unless there is --token-key."`
+	TokenKey        string `name:"token-key" placeholder:"FILE" help:"With own: your backend's public keys, in PEM or as a JWKS. The file is copied."`
+	TenantClaim     string `name:"tenant-claim" placeholder:"CLAIM" help:"With own: claim that names the customer, or none. Default: the present one, or none."`
+	Origin          string `placeholder:"URL" help:"With own: addresses of your web apps, separated by commas, or none. Default: the present ones."`
 }
 
 // setup is the state of one run.
@@ -64,6 +70,7 @@ type setup struct {
 	adminListen string         // the address of the admin listener in the draft
 	provider    provider
 	secret      string // a new secret of the client, or "" to keep the present one
+	signing     string // the answer to how the backend signs; "" if that was not asked
 }
 
 // Run asks, checks and writes.
@@ -98,10 +105,15 @@ func (s *setup) prepare() (token string, err error) {
 	if s.interactive {
 		s.say("This writes %s, after showing you the changes.\nEnter takes the answer in [brackets], and Ctrl-C stops.\n", s.draft.path)
 	}
-	for _, step := range []func() error{s.askSite, s.askProvider, s.askIssuer, s.askSignIn} {
-		if err := s.retry(step); err != nil {
-			return "", err
-		}
+	if err := s.retryEach(s.askSite, s.askProvider); err != nil {
+		return "", err
+	}
+	steps := []func() error{s.askIssuer, s.askSignIn}
+	if s.Provider == ownBackend.name {
+		steps = []func() error{s.askSigning, s.askOwnIDs, s.askOrigin}
+	}
+	if err := s.retryEach(steps...); err != nil {
+		return "", err
 	}
 	return s.addAdminToken(), s.review()
 }
@@ -122,7 +134,18 @@ func (s *setup) readPresent() (err error) {
 }
 
 // configured reports whether a node may have run with the present file. The package's file is not enough for that.
-func (s *setup) configured() bool { return len(s.old.Issuer) > 0 }
+func (s *setup) configured() bool {
+	return len(s.old.Issuer) > 0 || hasOwnTokens(s.old.TokenKey, s.old.TokenSecretFile)
+}
+
+func (s *setup) retryEach(steps ...func() error) error {
+	for _, step := range steps {
+		if err := s.retry(step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // retry runs a step that asks something. In a terminal it shows a failure, undoes the step's changes and runs it again.
 func (s *setup) retry(step func() error) error {
@@ -172,7 +195,11 @@ func (s *setup) showNextSteps(token string) {
 		start = "sudo systemctl restart rollcall"
 	}
 	s.say("\nRollcall is set up. Start it with these settings:\n\n  %s\n", start)
-	s.say("For everybody:  %s/", s.Address)
+	if s.Provider == ownBackend.name {
+		s.say("For clients:    %s", s.Address)
+	} else {
+		s.say("For everybody:  %s/", s.Address)
+	}
 	if s.adminListen != "" {
 		s.say("Admin page:     %s/", s.adminURL())
 		s.say("Admin token:    %s", cmp.Or(token, "as before"))
@@ -182,6 +209,9 @@ func (s *setup) showNextSteps(token string) {
 		} else {
 			s.say("Open the admin page's port to administrators only: its metrics need no token.")
 		}
+	}
+	if s.Provider == ownBackend.name {
+		s.showSigning()
 	}
 	s.say("\nNothing is backed up yet. To set up daily backups, see /usr/share/doc/rollcall/docs/backup.md.")
 }
