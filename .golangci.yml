@@ -42,7 +42,7 @@ linters:
           allow: [rollcall/presence, rollcall/internal/limit]
         # The rules do no I/O and take no locks. forbidigo keeps them from reading the clock.
         pure:
-          files: ["${base-path}/{presence,internal/limit,actors/trouter,actors/numbering,actors/online,actors/owed,actors/groupcount,persistence/replication/protocol,node/health,node/serving,connectors/agent/rules,connectors/classify,connectors/sip/subscriber}/**", "!$test"]
+          files: ["${base-path}/{presence,internal/limit,actors/trouter,actors/numbering,actors/online,actors/owed,actors/groupcount,persistence/replication/protocol,node/health,node/serving,node/spread,connectors/agent/rules,connectors/classify,connectors/sip/subscriber}/**", "!$test"]
           list-mode: lax
           allow: [net/netip, net/url]
           deny: [{pkg: net}, {pkg: os}, {pkg: sync}, {pkg: syscall}]
@@ -132,7 +132,7 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - path-except: ^(presence|internal/limit|actors/(trouter|numbering|online|owed|groupcount)|persistence/replication/protocol|node/serving|client/connstate)/
+      - path-except: ^(presence|internal/limit|actors/(trouter|numbering|online|owed|groupcount)|persistence/replication/protocol|node/serving|node/spread|client/connstate)/
         text: a pure package
         linters: [forbidigo]
       - path: _test\.go$

@@ -165,6 +165,7 @@ type Node struct {
 	err   error // the result of Close
 
 	status         status
+	movable        atomic.Int64     // see gatewayLoad
 	renewer        *autotls.Renewer // nil without automatic HTTPS
 	identity       *roster.Keeper
 	userIDs        atomic.Pointer[userids.Settings]
@@ -312,7 +313,7 @@ func (n *Node) newAdmin(c *Config) *admin.API {
 		Front: n.Front, Clients: n.native, Store: n.store, Replicas: n.replicator, Backups: n.lastBackup, Drain: n.drain, Registry: n.registry, Panics: n.panics,
 		Monitor: n.monitor, Member: m, Program: c.Build.String(), Demo: c.Issuer != nil, Ready: n.ready, LDAP: n.ldap,
 		Access: n.adminAccess(c), Settings: c.Server.Settings, Reload: c.Server.Reload, RecentLog: c.Server.RecentLog,
-		CheckSettings: c.Server.CheckSettings, PageURL: n.page.url(c),
+		CheckSettings: c.Server.CheckSettings, PageURL: n.page.url(c), GatewayLoad: n.gatewayLoad,
 	})
 }
 

@@ -66,6 +66,9 @@ func (n *Node) startTasks(ctx context.Context, c *Config) {
 	n.wg.Go(func() { n.simulateCompany(ctx) })
 	n.startAccessTasks(ctx)
 	n.wg.Go(func() { n.followOwners(ctx) })
+	if n.cluster != nil && !c.PlaceClients { // with placement, the balancer decides how many clients a gateway has
+		n.wg.Go(func() { n.sendSurplusAway(ctx) })
+	}
 }
 
 // startAccessTasks starts the goroutines that record who signs in, and that end the access of those who have lost it.

@@ -21,6 +21,8 @@ const (
 	pingMargin = 2 * time.Second
 	// pongTimeout is how long a device has to answer a ping before it counts as silent.
 	pongTimeout = 8 * time.Second
+	// moveTime is how much later the grace begins for a device that this gateway has sent away to spread the clients.
+	moveTime = 30 * time.Second
 	// silenceLost is how long after its last sign of life a silent device counts as disconnected. The tenant's grace
 	// period starts then, so with the default of 15 s the session ends after 30 s.
 	silenceLost = 15 * time.Second
@@ -216,6 +218,9 @@ func (c *connection) graceStart(now time.Time) time.Time {
 	case c.conn == nil && c.attention == quiet && c.lostBy == online.Dropped && heartbeatDue.After(c.lostAt):
 		// A proxy may have closed only this side. The client finds that out when its heartbeat does not come.
 		return heartbeatDue
+	case c.conn == nil && c.lostBy == online.Moved:
+		// The client did not ask to leave, and may first try addresses that do not answer.
+		return c.lostAt.Add(moveTime)
 	}
 	return cmp.Or(c.lostAt, now)
 }

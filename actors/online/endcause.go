@@ -26,6 +26,7 @@ const (
 	NodeShutdown
 	NodeLost
 	NodePaused
+	Moved
 )
 
 // CauseFromWire converts a cause from a message. A cause that only a later release knows is UnknownCause.
@@ -54,6 +55,7 @@ var causes = [...]struct {
 	NodeShutdown:   {name: "nodeShutdown", text: "was shut down", ofNode: true},
 	NodeLost:       {name: "nodeLost", text: "died, restarted or was cut off", ofNode: true},
 	NodePaused:     {name: "nodePaused", text: "was paused", ofNode: true},
+	Moved:          {name: "moved", text: "sent it away to spread the clients, and it did not connect again", ofNode: true},
 }
 
 // String returns the name of the cause in JSON, or "" for UnknownCause.

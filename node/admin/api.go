@@ -53,6 +53,8 @@ type Config struct {
 	PageURL string       // the address of the users' page; empty if the node does not serve it
 	Ready   func() error // returns the reason why the node should get no traffic, or nil
 
+	GatewayLoad func() GatewayLoad
+
 	Access        Access
 	Settings      func() []SettingReport                      // if nil, GET /admin/v1/config answers 404
 	CheckSettings func(context.Context) error                 // reports whether the next start would accept the settings; may be nil
@@ -105,6 +107,7 @@ func New(c Config) *API {
 	a.purger = &purger{surveyor: a.surveyor, store: c.Store, eraser: a.eraser, actors: f.Actors, log: f.Log}
 	topics := surveyTopics(local, a.purger, a.health, a.localDiagnosis)
 	topics[metricsTopic] = topic(a.localMetrics)
+	topics[gatewayLoadTopic] = topic(a.localGatewayLoad)
 	a.surveys = newSurveyServer(a.backups.withTopics(topics), c.Panics)
 	cluster.Handle(f.Actors.Cluster(), a.surveys.serve)
 	return a

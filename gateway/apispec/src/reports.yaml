@@ -95,7 +95,7 @@ components:
         ending: &ending
           type: string
           description: Why a device is absent or went offline without signing out. Missing if the cause is not recorded.
-          x-extensible-enum: [closed, dropped, silent, asleep, slow, refused, tokenExpired, tokenForbidden, revoked, deactivated, disconnected, nodeShutdown, nodeLost, nodePaused]
+          x-extensible-enum: [closed, dropped, silent, asleep, slow, refused, tokenExpired, tokenForbidden, revoked, deactivated, disconnected, nodeShutdown, nodeLost, nodePaused, moved]
         reason: *string
     ExplainedViewer:
       type: object
