@@ -27,6 +27,8 @@ type valueKind struct {
 	connects  bool // it has a raw WebSocket
 	leased    bool // the value lives only as long as that socket
 	silent    bool // the socket has made its handshake before the fault, but has not said hello
+	pockets   bool // it writes Away by going to the background, which needs no socket
+	wishes    bool // its hellos have the state
 	withdraws bool // some of its writes take access or a person's data away
 
 	// These are set for the kinds of a rowSubject.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -43,6 +44,9 @@ var socketKinds = []*valueKind{
 	{name: "socket state and bye", valueView: deviceView, write: sendState, connects: true, leased: true, clearName: "bye"},
 	{name: "socket bye and state", valueView: deviceView, write: sendState, connects: true, leased: true, clearName: "bye", opening: []int{cleared}},
 	{name: "socket hello", valueView: deviceView, write: sendState, connects: true, leased: true, noClear: true, silent: true},
+	backgroundKind(valueKind{name: "socket background and state"}, backgroundFirst),
+	backgroundKind(valueKind{name: "socket state and background"}, backgroundLast),
+	backgroundKind(valueKind{name: "socket state in the hello and background", wishes: true, silent: true}, backgroundLast),
 	{name: "device state by HTTP, socket at the node", valueView: deviceView, write: postState(true), connects: true, leased: true, noClear: true},
 	{name: "device state by HTTP, socket elsewhere", valueView: deviceView, write: postState(false), connects: true, leased: true, noClear: true},
 	{name: "socket note", valueView: noteView, write: sendNote, connects: true},
@@ -58,6 +62,32 @@ func sendState(ctx context.Context, w *orderWriter, value int) error {
 		return w.signOut(ctx)
 	}
 	return w.ask(ctx, object{"type": "publish", "source": "client", "availability": appStates[value][0], "activity": appStates[value][1]})
+}
+
+// A script's steps mostly count up from 2, and the first is the one that a fault delays.
+var (
+	inBackground    = statePair{"Away", "Away"}
+	backgroundFirst = []statePair{appStates[0], appStates[1], inBackground, appStates[2], appStates[4], appStates[5]}
+	backgroundLast  = []statePair{appStates[0], appStates[1], appStates[2], inBackground, inBackground, inBackground}
+)
+
+// backgroundKind completes the kind of a device that has the given states.
+func backgroundKind(k valueKind, states []statePair) *valueKind {
+	k.valueView = stateView(states)
+	k.connects, k.leased, k.noClear, k.pockets = true, true, true, true
+	k.write = func(ctx context.Context, w *orderWriter, value int) error {
+		state := states[value]
+		if state == inBackground {
+			defer w.hangUp()
+			w.wish = nil
+			return w.ask(ctx, object{"type": "activity", "asleep": true, "backgroundMs": time.Hour.Milliseconds()})
+		}
+		if k.wishes {
+			w.wish = object{"availability": state[0], "activity": state[1]}
+		}
+		return w.ask(ctx, object{"type": "publish", "source": "client", "availability": state[0], "activity": state[1]})
+	}
+	return &k
 }
 
 // postState publishes a device's state at another node than that of its socket, which forwards it. Most writers
@@ -231,7 +261,9 @@ func (w *orderWriter) connect(ctx context.Context) error {
 		return nil
 	}
 	w.noteHello()
-	if err := w.socket.exchange(ctx, hello(w.token, orderEndpoint), 0); err != nil {
+	greeting := hello(w.token, orderEndpoint)
+	maps.Copy(greeting, w.wish)
+	if err := w.socket.exchange(ctx, greeting, 0); err != nil {
 		w.hangUp()
 		return errors.New("hello: " + brief(err))
 	}
@@ -271,6 +303,9 @@ func (w *orderWriter) hangUp() {
 // ends it connects again and repeats its state, as the protocol asks.
 func (w *orderWriter) stayConnected(ctx context.Context) {
 	if !w.kind.leased || w.steps[len(w.steps)-1].value == cleared {
+		return
+	}
+	if w.kind.pockets && w.kind.shows(w, w.state) == inBackground[1] {
 		return
 	}
 	for ctx.Err() == nil {

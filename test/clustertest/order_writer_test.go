@@ -59,7 +59,8 @@ type orderWriter struct {
 	stop     func() // ends its goroutine; nil: it has none
 
 	// The state that kinds keep between writes.
-	state        int // the device's last state
+	state        int    // the device's last state
+	wish         object // further fields of its hellos
 	socket       *orderSocket
 	etag         string
 	subscription string

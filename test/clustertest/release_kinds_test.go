@@ -56,6 +56,8 @@ const (
 	gifComment = "\x21\xfe\x0dtaken at home\x00"
 )
 
+var toBackground = object{"type": "activity", "id": 1, "asleep": true, "backgroundMs": (8 * time.Hour).Milliseconds()}
+
 func fromNow(d time.Duration) string { return time.Now().Add(d).UTC().Format(time.RFC3339) }
 
 func futurePlan() string {
@@ -134,6 +136,8 @@ var everyStoredKind = map[string]storedKind{
 	}, "Ask Eve"),
 	"mirrored activity": fromSources("1.1.0",
 		saying(`{"source":"app","key":"teams","availability":"Busy","activity":"InAMeeting","duration":"PT4H"}`), `"InAMeeting"`),
+	"phone in the background": {since: "2.0.0", life: expiring, find: (*holder).presence, want: []string{`"Away"`, `"Mobile"`},
+		store: func(h *holder) { h.fail(h.fromPhone(h.ctx, h.node, me, toBackground)) }},
 	"version": {since: "0.1.0", life: expiring, store: (*holder).keepVersion, find: (*holder).compareVersion, want: []string{"not lower"}},
 
 	// What else belongs to a user.
@@ -169,7 +173,8 @@ var everyStoredKind = map[string]storedKind{
 			h.send(http.MethodPost, "/v1/publish", atDesk)
 			h.operate(http.MethodPatch, "policy?set=federation%3Dopen", "")
 		}},
-	"open policy": tenantPolicy("2.0.0", `{"federation":"open"}`, `"federation":"open"`, `"tenants":[]`),
+	"policy for the background": tenantPolicy("2.0.0", `{"background":"PT8H"}`, `"background":"PT8H"`),
+	"open policy":               tenantPolicy("2.0.0", `{"federation":"open"}`, `"federation":"open"`, `"tenants":[]`),
 	"wall's key": {since: "2.0.0", find: (*holder).tryKey, want: []string{"admitted"},
 		store: func(h *holder) { h.keep("secret", h.operate(http.MethodPost, "keys?name=hall&scope=wall", "")) }},
 	"API key": {since: "0.3.0", store: (*holder).makeKey, find: (*holder).tryKey, want: []string{"admitted"}},

@@ -92,6 +92,24 @@ func (b *belongings) publish(ctx context.Context, n *node, who int, body string)
 	return b.send(ctx, n, who, http.MethodPost, "/v1/publish", body)
 }
 
+// fromPhone makes a request on a new connection of a person's phone.
+func (b *belongings) fromPhone(ctx context.Context, n *node, who int, frame object) error {
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	s, err := dialStream(ctx, b.cluster.http, n.url(""))
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	greeting := hello(b.person(who), "phone")
+	greeting["device"] = "Mobile"
+	if err := errors.Join(s.send(ctx, greeting), s.send(ctx, frame)); err != nil {
+		return err
+	}
+	_, err = s.await(ctx, "done")
+	return err
+}
+
 func (b *belongings) erase(ctx context.Context, n *node, who int) error {
 	return b.cluster.askJSON(ctx, n.url("/v1/users/"+userMRI(who)), &request{method: http.MethodDelete, token: b.app()}, new(any))
 }

@@ -198,6 +198,10 @@ var switches = map[string]valueSwitch{
 	"watch list":   {(*crossWriter).setWatchList, (*crossWriter).hasWatchList},
 	"subscription": {(*crossWriter).setSubscription, (*crossWriter).hasSubscription},
 	"policy":       {(*crossWriter).setPrivacy, (*crossWriter).hasPrivacy},
+	"background": {(*crossWriter).setBackground, func(w *crossWriter, n *node) (bool, error) {
+		return answerHas("/v1/presence?user="+userMRI(w.who), `"Away"`)(w, n)
+	}},
+	"policy for the background": {(*crossWriter).limitBackground, (*crossWriter).limitsBackground},
 }
 
 func pick(on bool, ifOn, ifOff string) string {
@@ -205,6 +209,38 @@ func pick(on bool, ifOn, ifOff string) string {
 		return ifOn
 	}
 	return ifOff
+}
+
+// current returns n if it runs today's program, and otherwise a node that does.
+func (w *crossWriter) current(n *node) *node {
+	for _, other := range append([]*node{n}, w.cluster.answering()...) {
+		if w.cluster.releases[other.name] == today {
+			return other
+		}
+	}
+	return n
+}
+
+// setBackground sends a phone to the background, which only today's gateways can, or signs it out.
+func (w *crossWriter) setBackground(n *node, on bool) error {
+	if on {
+		return w.fromPhone(w.ctx, w.current(n), w.who, toBackground)
+	}
+	return w.fromPhone(w.ctx, n, w.who, object{"type": "bye", "id": 1})
+}
+
+// limitBackground writes the setting at a gateway that knows it. A write of another setting at n must leave it alone.
+func (w *crossWriter) limitBackground(n *node, on bool) error {
+	h := w.holder(w.current(n))
+	h.operate(http.MethodPatch, "policy?set=background%3D"+pick(on, "PT8H", "PT2H"), "")
+	h.node = n
+	h.operate(http.MethodPatch, "policy?set=idleAfter%3D"+pick(on, "PT6M", "PT7M"), "")
+	return h.err
+}
+
+func (w *crossWriter) limitsBackground(n *node) (bool, error) {
+	h := w.holder(w.current(n))
+	return strings.Contains(h.asApp(http.MethodGet, h.policyPath(), ""), `"background":"PT8H"`), h.err
 }
 
 func (w *crossWriter) hasNote(n *node) (bool, error) {

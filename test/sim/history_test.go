@@ -24,6 +24,7 @@ type history struct {
 	events     []time.Duration // at which a node or a link failed, changed or returned
 	writes     map[element][]*write
 	departures []*departure
+	stays      []*stay
 	outages    []outage
 	sightings  [numPeople][numWatchers][numViews]sightings
 	audits     [numWatchers][]audit

@@ -72,6 +72,7 @@ func judge(h *history) judgement {
 	for person := range numPeople {
 		j.offlines(h, person)
 		j.leaks(h, person)
+		j.background(h, person)
 	}
 	for _, d := range h.departures {
 		if h.due(d) < min(d.until, h.end()) {

@@ -25,8 +25,9 @@ type person struct {
 	room  *client.Room // nil outside the room
 
 	// These fields are guarded by world.mu.
-	terminal *terminal
-	present  bool // the device has published, and has not left
+	terminal     *terminal
+	present      bool // the device has published, and has not left
+	inBackground bool
 	statement
 	departure *departure // nil unless the device has left
 }
@@ -42,6 +43,9 @@ func (p *person) note(format string, args ...any) {
 // connection returns the state of the device's connection, which counts once it has published. world.mu must be held.
 func (p *person) connection() connection {
 	c := p.terminal.connection()
+	if p.inBackground {
+		return connection{node: c.node}
+	}
 	if !p.present {
 		c.knocks = p.departure == nil && (c.knocks || c.up)
 		c.up, c.unaware = false, false
@@ -53,6 +57,9 @@ func (p *person) live() {
 	w, d := p.world, p.dice
 	if p.index >= firstPrivate {
 		go p.restrict(d.split())
+	}
+	if p.isMobile() {
+		p.usePhone()
 	}
 	switch p.index {
 	case withPhone:
@@ -106,7 +113,7 @@ func (p *person) connect(endpoint string) {
 		p.note("is in the probed room: %t%s", room != nil, outcome(err))
 	}
 	p.publish()
-	if !p.dice.oneIn(3) || p.index == withPhone || p.index == withGrant {
+	if !p.dice.oneIn(3) && !p.isMobile() || p.index == withPhone || p.index == withGrant {
 		p.useRoom()
 	}
 }

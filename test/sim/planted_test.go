@@ -52,6 +52,8 @@ var plants = map[string]plant{
 		close(c.erased)
 		c.inspect()
 	}},
+	"short-background": {falseOffline, shortBackground},
+	"long-background":  {ghost, longBackground},
 	"offline-at-merge": {falseOffline, offlineAtMerge},
 	"kept-leaver": {keptInRoom, func(w *world, p *person) {
 		w.locked(func() { p.roomData = "" }) // as if the node had ignored the frame

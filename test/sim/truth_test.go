@@ -29,7 +29,7 @@ func (j *judgement) truth(h *history) {
 	for i := range h.readings {
 		r := &h.readings[i]
 		for person := range numPeople {
-			for _, judge := range []func(*reading, int) untruth{h.readStored, h.readGroup, h.readDevice, h.readRoom} {
+			for _, judge := range []func(*reading, int) untruth{h.readStored, h.readGroup, h.readDevice, h.readBackground, h.readRoom} {
 				if u := judge(r, person); u.kind != "" {
 					j.report(finding{item{u.view, person}, u.kind, r.ended, r.watcher, u.detail})
 					break

@@ -184,6 +184,7 @@ func (m *maker) rules() object {
 	m.maybe(p, "org", m.id(presence.MaxOrg, "azAZ09.-"))
 	m.maybe(p, "grace", m.lasting(5*time.Second, 2*time.Minute))
 	p["history"] = m.lasting(time.Second, presence.MaxHistory)
+	m.maybe(p, "background", m.lasting(time.Second, presence.MaxBackground))
 	m.maybe(p, "changeInterval", m.lasting(time.Second, time.Minute))
 	if m.often(5) {
 		idle := m.size(1, int(12*time.Hour/time.Second))

@@ -41,6 +41,8 @@ func word(f protoreflect.FieldDescriptor) string {
 	switch f.Name() {
 	case "content":
 		return "note"
+	case "users":
+		return "watchList" // JSON has the list itself
 	case "duration_ms":
 		return "duration" // JSON has it as text, not in milliseconds
 	}

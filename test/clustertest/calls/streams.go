@@ -1,7 +1,9 @@
 package calls
 
 import (
+	"maps"
 	"net/url"
+	"time"
 
 	"rollcall/presence"
 )
@@ -16,6 +18,9 @@ var frames = map[string]func(*maker) (object, map[string]string){
 		return f, keeps
 	},
 	"watch": func(m *maker) (object, map[string]string) {
+		if m.often(2) {
+			return object{"watchList": m.people(0, 200)}, nil
+		}
 		f := object{}
 		m.maybe(f, "add", m.people(0, 200))
 		m.maybe(f, "remove", m.people(0, 5))
@@ -74,6 +79,13 @@ func (m *maker) socket(c Call) []Call {
 	hello := object{"token": "{{token}}", "endpoint": pick(m, endpoints)}
 	m.maybe(hello, "device", m.word(pick(m, devices)))
 	m.maybe(hello, "lazyAcks", true)
+	if c.App == 0 && m.often(3) {
+		state, _ := sources["client"](m)
+		maps.Copy(hello, state)
+	}
+	if m.often(2) {
+		hello["watchList"] = m.people(0, 200)
+	}
 	list := []Call{frame(c, "hello", hello, nil, 0)}
 	count := m.size(1, 12)
 	for i := range count {
@@ -88,7 +100,12 @@ func (m *maker) socket(c Call) []Call {
 		}
 		list = append(list, frame(c, kind, body, keeps, i+1))
 	}
-	switch m.IntN(3) {
+	ending := m.IntN(3)
+	if ending > 0 && c.App == 0 && m.often(4) {
+		lasts := m.size(1, int(2*presence.MaxBackground/time.Millisecond))
+		list = append(list, frame(c, "activity", object{"asleep": true, "backgroundMs": lasts}, nil, count+1))
+	}
+	switch ending {
 	case 0:
 		list = append(list, frame(c, "bye", object{}, nil, count+1))
 	case 1: // reconnect and resume the session

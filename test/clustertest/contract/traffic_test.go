@@ -165,6 +165,10 @@ func frames(c *client) {
 	s.next("done")
 	s.do(`{"type":"bye","id":8,"sentAt":` + c.now() + `}`)
 
+	s, _ = c.connect(c.token("bob"), "phone", `,"availability":"Busy","activity":"InACall","idleMs":5,"watchList":["`+alice+`"]`)
+	s.do(`{"type":"watch","id":1,"watchList":[]}`)
+	s.do(`{"type":"activity","id":2,"sentAt":` + c.now() + `,"asleep":true,"backgroundMs":60000}`)
+
 	s, _ = c.connect(c.token("carol"), "page", `,"changeNotices":true`)
 	s.do(`{"type":"watch","id":1,"add":["8:orgid:ca401000-6c1f-4f0e-a9be-000000000003"]}`)
 	c.call(200, "carol", "POST /v1/publish", `{"source":"note","note":"x"}`)
@@ -197,7 +201,7 @@ func tenantRoutes(c *client) {
 	policy := "/admin/v1/tenants/" + devissuer.HomeTenant.String() + "/policy"
 	version := c.call(200, "app", "GET "+policy, "")["version"].(string)
 	c.call(200, "app", "PUT "+policy, `{"org":"contoso","federation":"allowList","tenants":[],"privacyMode":false,"lastSeen":true,
-		"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT1S","history":"P1D","quotas":{"endpoints":19}}`,
+		"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT1S","history":"P1D","background":"PT8H","quotas":{"endpoints":19}}`,
 		"If-Match", `"`+version+`"`)
 	testkit.Eventually(c.t, "the feed has a change", func() bool {
 		return c.call(200, "app", "GET /v1/changes?after=start&follow=false&user="+alice, "")["item"] != nil
