@@ -11,6 +11,7 @@ import (
 	"rollcall/actors/handoff"
 	"rollcall/actors/write"
 	"rollcall/cluster/mailbox"
+	"rollcall/cluster/topology"
 	"rollcall/messages"
 	"rollcall/persistence/table/policy"
 	"rollcall/presence"
@@ -117,6 +118,10 @@ func (t *tenant) accept(m *messages.SetPolicy, edit policy.Edit) (presence.Polic
 	}
 	p.Tenant = t.id
 	edit.Interpret(&p)
+	if m.Policy.BackgroundMs == nil {
+		// The gateway is of 1.1.0, and does not know the setting.
+		p.Background = old.Background
+	}
 	if err := p.Check(); err != nil {
 		return p, messages.ErrBadRequest.With(err.Error())
 	}
@@ -170,6 +175,12 @@ func (c *tenantClient) setPolicy(ctx context.Context, p presence.Policy, ifMatch
 	wire, err := messages.FromPolicy(p)
 	if err != nil {
 		return p, err
+	}
+	wire.BackgroundMs = new(p.Background.Milliseconds()) // also the default; see accept
+	if p.Background != c.Env.Policies.Of(p.Tenant).Background {
+		if err := c.Env.Tables.Require(topology.BackgroundProtocol, "would drop the setting background"); err != nil {
+			return p, err
+		}
 	}
 	names := policy.NamesToSend(&p, policy.NamesFromContext(ctx))
 	a, err := write.Send[*messages.PolicySet](ctx, c.Writes, mailbox.Tenant(p.Tenant), func(at *messages.WriteStamp) any {

@@ -18,5 +18,6 @@ const (
 	ChangeNoticesProtocol = 12 // the message AccountChanged
 	TenuresProtocol       = 12 // the rows that lead a reused name to its new holder
 	ReadsProtocol         = 12 // the message Reads
+	BackgroundProtocol    = 12 // the policy's setting background
 	QuietProtocol         = 12 // the longer wait for a quiet device of a lost gateway
 )

@@ -173,8 +173,10 @@ var everyStoredKind = map[string]storedKind{
 			h.send(http.MethodPost, "/v1/publish", atDesk)
 			h.operate(http.MethodPatch, "policy?set=federation%3Dopen", "")
 		}},
-	"policy for the background": tenantPolicy("2.0.0", `{"background":"PT8H"}`, `"background":"PT8H"`),
-	"open policy":               tenantPolicy("2.0.0", `{"federation":"open"}`, `"federation":"open"`, `"tenants":[]`),
+	"policy for the background": {since: "2.0.0", unmixed: true, want: []string{`"background":"PT8H"`},
+		store: func(h *holder) { h.asApp(http.MethodPut, h.policyPath(), `{"background":"PT8H"}`) },
+		find:  func(h *holder) string { return h.asApp(http.MethodGet, h.policyPath(), "") }},
+	"open policy": tenantPolicy("2.0.0", `{"federation":"open"}`, `"federation":"open"`, `"tenants":[]`),
 	"wall's key": {since: "2.0.0", find: (*holder).tryKey, want: []string{"admitted"},
 		store: func(h *holder) { h.keep("secret", h.operate(http.MethodPost, "keys?name=hall&scope=wall", "")) }},
 	"API key": {since: "0.3.0", store: (*holder).makeKey, find: (*holder).tryKey, want: []string{"admitted"}},

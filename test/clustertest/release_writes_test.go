@@ -201,7 +201,6 @@ var switches = map[string]valueSwitch{
 	"background": {(*crossWriter).setBackground, func(w *crossWriter, n *node) (bool, error) {
 		return answerHas("/v1/presence?user="+userMRI(w.who), `"Away"`)(w, n)
 	}},
-	"policy for the background": {(*crossWriter).limitBackground, (*crossWriter).limitsBackground},
 }
 
 func pick(on bool, ifOn, ifOff string) string {
@@ -227,20 +226,6 @@ func (w *crossWriter) setBackground(n *node, on bool) error {
 		return w.fromPhone(w.ctx, w.current(n), w.who, toBackground)
 	}
 	return w.fromPhone(w.ctx, n, w.who, object{"type": "bye", "id": 1})
-}
-
-// limitBackground writes the setting at a gateway that knows it. A write of another setting at n must leave it alone.
-func (w *crossWriter) limitBackground(n *node, on bool) error {
-	h := w.holder(w.current(n))
-	h.operate(http.MethodPatch, "policy?set=background%3D"+pick(on, "PT8H", "PT2H"), "")
-	h.node = n
-	h.operate(http.MethodPatch, "policy?set=idleAfter%3D"+pick(on, "PT6M", "PT7M"), "")
-	return h.err
-}
-
-func (w *crossWriter) limitsBackground(n *node) (bool, error) {
-	h := w.holder(w.current(n))
-	return strings.Contains(h.asApp(http.MethodGet, h.policyPath(), ""), `"background":"PT8H"`), h.err
 }
 
 func (w *crossWriter) hasNote(n *node) (bool, error) {
