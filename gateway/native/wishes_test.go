@@ -192,3 +192,13 @@ func TestAFullListIsReportedWithoutAnID(t *testing.T) {
 		t.Errorf("got %+v", m)
 	}
 }
+
+func TestAWriteThatIsDatedByTheWelcomeFollowsTheHello(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	phone := wish(t, n, "alice", message{}, 0)
+	phone.do(1, map[string]any{"type": "activity", "asleep": true, "backgroundMs": 60_000, "sentAt": phone.welcome.Time})
+	if got := availabilityOf(t, n, inprocess.MRI(t, "alice")); got != presence.Away {
+		t.Errorf("got %v", got)
+	}
+}

@@ -181,7 +181,7 @@ func TestEverythingIsSent(t *testing.T) {
 		}
 	}
 	all := newSent()
-	for seed := range uint64(8) {
+	for seed := uint64(0); seed < 8 || seed < 24 && len(all.missing(s)) > 0; seed++ { // a plan may lack a rare call
 		all.add(t, Make(seed, []string{Drain, Kill, Restart}))
 	}
 	for _, text := range all.missing(s) {
