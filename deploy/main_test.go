@@ -29,7 +29,7 @@ var (
 const maxWait = testkit.MaxWait
 
 // builders are the programs that tools/packages needs.
-var builders = []string{"dpkg-deb", "rpmbuild", "helm"}
+var builders = []string{"dpkg-deb", "rpmbuild", "helm", "jdk", "java-libraries"}
 
 // TestMain builds the packages and starts the tests again in namespaces, so that no address, port or mount
 // of theirs is the machine's.

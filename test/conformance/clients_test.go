@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"rollcall/test/javasdk"
 	"rollcall/test/nodetest"
 	"rollcall/test/testkit"
 )
@@ -34,6 +35,9 @@ func TestOtherClientsConform(t *testing.T) {
 			node := testkit.Program(t, "node")
 			build(t, testkit.Program(t, "npm"), "--prefix", filepath.Join(testkit.Root(t), "sdk"), "run", "build")
 			return options{command: []string{node, "drivers/typescript.mts"}, need: optionalParts}
+		},
+		"java": func(t *testing.T) options {
+			return options{command: javasdk.Build(t).Compile(t, "drivers/Driver.java").Java(t, "Driver"), need: optionalParts}
 		},
 		"python": func(t *testing.T) options {
 			return options{command: []string{testkit.Program(t, "python3-websockets"), "-B", "drivers/python.py"}}
