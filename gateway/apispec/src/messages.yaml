@@ -385,6 +385,7 @@ components:
       properties:
         type: {type: string, enum: [activity]}
         id: *id
+        sentAt: *sentAt
         active: {type: boolean, description: "True or missing: the user is active. False: the device is only awake."}
         asleep: {type: boolean, description: The device is about to sleep.}
         backgroundMs: {<<: *long, minimum: 0, description: "With `asleep`: the device is Away for this long, or for the policy's `background` if that is shorter. The node then closes the connection."}
