@@ -75,7 +75,11 @@ func (a *API) Publish(ctx context.Context, s Source) (presence.Version, error) {
 		Version          string
 		Refused, Unknown []string
 	}
-	body := sourceJSON(s.frame())
+	f, err := checkedFrame(s)
+	if err != nil {
+		return 0, err
+	}
+	body := sourceJSON(f)
 	if err := a.call(ctx, request{method: http.MethodPost, path: "/v1/publish", body: body}, &done); err != nil {
 		return 0, fmt.Errorf("publish %s: %w", body.Source, err)
 	}

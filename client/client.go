@@ -265,7 +265,10 @@ func (c *Client) bye(ctx context.Context) error {
 // safe to publish the same source again. The client keeps trying to publish the latest [Device] even then, unless the
 // node refuses it.
 func (c *Client) Publish(ctx context.Context, s Source) (presence.Version, error) {
-	f := s.frame()
+	f, err := checkedFrame(s)
+	if err != nil {
+		return 0, err
+	}
 	done, err := c.do(ctx, &messages.ClientFrame{Frame: &messages.ClientFrame_Publish{Publish: f}})
 	if err != nil {
 		return 0, fmt.Errorf("publish %s: %w", f.Source, err)

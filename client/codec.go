@@ -102,6 +102,8 @@ type jsonSource struct {
 	End           string `json:"end,omitempty"`
 	FirstDay      string `json:"firstDay,omitempty"`
 	LastDay       string `json:"lastDay,omitempty"`
+
+	Data messages.RawJSON `json:"data,omitempty"`
 }
 
 type jsonEntry struct {
@@ -164,7 +166,7 @@ func sourceJSON(p *messages.SourcePublish) *jsonSource {
 		s.Duration = presence.FormatDuration(time.Duration(p.DurationMs) * time.Millisecond)
 	}
 	if n := p.Note; n != nil {
-		s.Note, s.Pinned = &n.Content, n.Pinned
+		s.Note, s.Pinned, s.Data = &n.Content, n.Pinned, messages.RawJSON(n.Data)
 	}
 	for _, e := range p.Calendar.GetEntries() {
 		s.Entries = append(s.Entries, jsonEntry{
@@ -283,7 +285,7 @@ func itemOf(j *messages.ItemJSON) (*messages.PresenceItem, error) {
 	}
 	if n := j.Note; n != nil {
 		it.Note = &messages.Note{
-			Content: n.Content, Pinned: n.Pinned, Published: millis(n.Published), Expiry: millis(n.Expiry),
+			Content: n.Content, Pinned: n.Pinned, Published: millis(n.Published), Expiry: millis(n.Expiry), Data: string(n.Data),
 		}
 	}
 	if l := j.Location; l != nil {

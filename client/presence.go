@@ -37,6 +37,7 @@ type NoteShown struct {
 	Text              string
 	Pinned            bool
 	Published, Expiry time.Time
+	Data              string // the app's own JSON value, or empty. It comes from the user's client. With it, Text may be empty.
 }
 
 // LocationShown is a work location and the layer that it comes from.
@@ -60,8 +61,8 @@ func shown(it *messages.PresenceItem, now time.Time) Presence {
 	if it.OutOfOffice {
 		p.OutOfOffice = &OutOfOffice{it.OutOfOfficeMessage}
 	}
-	if n := it.Note; n.GetContent() != "" {
-		p.Note = &NoteShown{n.Content, n.Pinned, fromMillis(n.Published), fromMillis(n.Expiry)}
+	if n := it.Note; n.GetContent() != "" || n.GetData() != "" {
+		p.Note = &NoteShown{n.Content, n.Pinned, fromMillis(n.Published), fromMillis(n.Expiry), n.Data}
 	}
 	if it.LocationSource != "" {
 		p.Location = &LocationShown{Source: it.LocationSource, PlaceID: it.PlaceId}

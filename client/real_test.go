@@ -80,13 +80,13 @@ func TestAgainstARealNode(t *testing.T) {
 			until(t, b, alice, presence.Offline)
 			publish(t, a, client.Device{Availability: presence.Busy})
 			until(t, b, alice, presence.Busy)
-			publish(t, a, client.Note{Text: "back at <3>", Pinned: true, Duration: time.Hour})
+			publish(t, a, client.Note{Text: "back at <3>", Pinned: true, Duration: time.Hour, Data: `{"emoji":"☕"}`})
 			version := publish(t, a, client.Device{Availability: presence.DoNotDisturb, Activity: presence.ActPresenting})
 			p := until(t, b, alice, presence.DoNotDisturb)
 			if p.Version != version || p.Activity != presence.ActPresenting || p.Device != presence.Desktop {
 				t.Errorf("got %+v, want version %s presenting on a desktop", p, version)
 			}
-			if p.Note == nil || p.Note.Text != "back at <3>" || !p.Note.Pinned {
+			if p.Note == nil || p.Note.Text != "back at <3>" || !p.Note.Pinned || p.Note.Data != `{"emoji":"☕"}` {
 				t.Errorf("note %+v", p.Note)
 			}
 			if err := a.SignOut(t.Context()); err != nil {
@@ -196,5 +196,36 @@ func TestPostPublishesForApplications(t *testing.T) {
 	var e *client.Error
 	if !errors.As(err, &e) || e.Code != "forbidden" {
 		t.Errorf("an application's device is %v, want forbidden", err)
+	}
+}
+
+func TestANoteMayBeOnlyData(t *testing.T) {
+	for name, encoding := range map[string]client.Encoding{"protobuf": client.Proto, "JSON": client.JSON} {
+		t.Run(name, func(t *testing.T) {
+			n := inprocess.Start(t, inprocess.Options{})
+			cfg := real(t, n, "alice")
+			cfg.Encoding = encoding
+			a := dial(t, cfg)
+			testkit.Must(t, a.Watch(t.Context(), alice))
+			if _, err := a.Publish(t.Context(), client.Note{Data: "☕"}); !errors.Is(err, messages.ErrBadRequest) {
+				t.Errorf("data that is not JSON gives %v", err)
+			}
+			publish(t, a, client.Note{Data: `"☕"`})
+			publish(t, a, client.Device{Availability: presence.Busy})
+			if note := until(t, a, alice, presence.Busy).Note; note == nil || note.Data != `"☕"` {
+				t.Errorf("the watcher has %+v", note)
+			}
+			room, err := a.EnterRoom(t.Context(), "doc", client.RoomOptions{})
+			testkit.Must(t, err)
+			for view := range room.Views() {
+				if len(view.Members) == 0 {
+					continue
+				}
+				if got := view.Members[0]; got.NoteData != `"☕"` {
+					t.Errorf("the room has %+v", got)
+				}
+				break
+			}
+		})
 	}
 }

@@ -20,7 +20,7 @@ const CountOnly = -1
 const (
 	defaultRoomSize = 50
 	maxRoomSize     = 200
-	maxRoomData     = 256
+	maxRoomData     = presence.MaxData
 )
 
 // RoomOptions configures [Client.EnterRoom]. The zero value makes the user a member without data.
@@ -53,6 +53,7 @@ type RoomMember struct {
 	Availability presence.Availability
 	Activity     presence.Activity
 	Data         json.RawMessage // nil if the member has none
+	NoteData     string          // the [Note.Data] of the person's note
 }
 
 // Room is a handle of a room that the client has entered. It continues after a reconnect, and is safe for concurrent

@@ -308,7 +308,7 @@ func (e *roomEntry) publish() {
 // roomMembers converts the members of a frame. States that only a newer node knows become PresenceUnknown.
 func roomMembers(list []*messages.RoomMember) (members []RoomMember) {
 	for _, x := range list {
-		m := RoomMember{User: x.User, UserName: x.UserName}
+		m := RoomMember{User: x.User, UserName: x.UserName, NoteData: x.NoteData}
 		m.Availability, _ = presence.ParseAvailability(x.Availability)
 		m.Activity, _ = presence.ParseActivity(x.Activity)
 		if x.Data != "" {

@@ -56,10 +56,13 @@ type jsonRoom struct {
 type jsonRoomMember struct {
 	User, UserName, Availability, Activity string
 	Data                                   json.RawMessage
+	Note                                   struct{ Data messages.RawJSON }
 }
 
 func (x *jsonRoomMember) message() *messages.RoomMember {
-	return &messages.RoomMember{User: x.User, UserName: x.UserName, Availability: x.Availability, Activity: x.Activity, Data: string(x.Data)}
+	return &messages.RoomMember{
+		User: x.User, UserName: x.UserName, Availability: x.Availability, Activity: x.Activity, Data: string(x.Data), NoteData: string(x.Note.Data),
+	}
 }
 
 func (j *jsonRoom) view() *messages.RoomView {

@@ -1,6 +1,8 @@
 package client
 
 import (
+	"encoding/json"
+	"fmt"
 	"time"
 
 	"rollcall/messages"
@@ -49,6 +51,8 @@ type Note struct {
 	Text     string
 	Pinned   bool
 	Duration time.Duration
+	// Data is the app's own JSON value, such as {"emoji":"🌴"}, of up to [presence.MaxData] bytes. Text may then be empty.
+	Data string
 }
 
 // Calendar replaces the entries of one of the user's calendars, and leaves the others as they are. It has at most
@@ -137,7 +141,7 @@ func (s Preferred) frame() *messages.SourcePublish {
 func (s Note) frame() *messages.SourcePublish {
 	return &messages.SourcePublish{
 		Source: "note", DurationMs: s.Duration.Milliseconds(),
-		Note: &messages.Note{Content: s.Text, Pinned: s.Pinned},
+		Note: &messages.Note{Content: s.Text, Pinned: s.Pinned, Data: s.Data},
 	}
 }
 
@@ -207,4 +211,13 @@ func activity(a presence.Activity) string {
 		return ""
 	}
 	return a.String()
+}
+
+// checkedFrame converts a source to its protocol message. It refuses data that no JSON frame could hold.
+func checkedFrame(s Source) (*messages.SourcePublish, error) {
+	f := s.frame()
+	if data := f.GetNote().GetData(); data != "" && !json.Valid([]byte(data)) {
+		return nil, fmt.Errorf("publish %s: %w", f.Source, messages.ErrBadRequest.With("data: want a JSON value"))
+	}
+	return f, nil
 }

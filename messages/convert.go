@@ -157,12 +157,14 @@ func FromNote(n presence.Note) *Note {
 }
 
 func noteOf(n presence.Note) *Note {
-	return &Note{Content: n.Content, Pinned: n.Pinned, Published: n.Published, Expiry: n.Expiry}
+	return &Note{Content: n.Content, Data: n.Data, Pinned: n.Pinned, Published: n.Published, Expiry: n.Expiry}
 }
 
 // ToNote converts a message to a note. It returns the zero note for nil.
 func ToNote(n *Note) presence.Note {
-	return presence.Note{Content: presence.ReadNote(n.GetContent()), Pinned: n.GetPinned(), Published: n.GetPublished(), Expiry: n.GetExpiry()}
+	return presence.Note{
+		Content: presence.ReadNote(n.GetContent()), Data: n.GetData(), Pinned: n.GetPinned(), Published: n.GetPublished(), Expiry: n.GetExpiry(),
+	}
 }
 
 // FromCalendar converts c to a message.

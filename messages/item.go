@@ -2,6 +2,7 @@ package messages
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"rollcall/internal/jsonout"
@@ -35,10 +36,25 @@ type OOFJSON struct {
 
 // NoteJSON is the status note in an item. Only the note's owner sees Published and Expiry.
 type NoteJSON struct {
-	Content   string `json:"content"`
-	Pinned    bool   `json:"pinned,omitempty"`
-	Published string `json:"published,omitempty"`
-	Expiry    string `json:"expiry,omitempty"`
+	Content   string  `json:"content"`
+	Pinned    bool    `json:"pinned,omitempty"`
+	Published string  `json:"published,omitempty"`
+	Expiry    string  `json:"expiry,omitempty"`
+	Data      RawJSON `json:"data,omitempty"`
+}
+
+// RawJSON is the text of a JSON value, or empty for none. It is like a json.RawMessage that can be compared.
+type RawJSON string
+
+// MarshalJSON implements json.Marshaler.
+func (r RawJSON) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(r, "null")), nil }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *RawJSON) UnmarshalJSON(text []byte) error {
+	if string(text) != "null" {
+		*r = RawJSON(text)
+	}
+	return nil
 }
 
 // LocationJSON is the work location in an item.
@@ -69,8 +85,8 @@ func Item(user string, v presence.Version, s presence.State) ItemJSON {
 	if s.OutOfOffice {
 		it.OutOfOffice = &OOFJSON{s.OutOfOfficeMessage}
 	}
-	if n := s.Note; n.Content != "" {
-		it.Note = &NoteJSON{n.Content, n.Pinned, TimeJSON(n.Published), TimeJSON(n.Expiry)}
+	if n := s.Note; !n.Empty() {
+		it.Note = &NoteJSON{n.Content, n.Pinned, TimeJSON(n.Published), TimeJSON(n.Expiry), RawJSON(n.Data)}
 	}
 	if s.LocationSource != presence.SourceNone {
 		it.Location = &LocationJSON{s.Location.Type.String(), s.LocationSource.String(), s.Location.PlaceID}
@@ -120,6 +136,9 @@ func (it *ItemJSON) AppendMembers(b []byte) []byte {
 		b = jsonout.Flag(b, `,"pinned":`, n.Pinned)
 		b = jsonout.Optional(b, `,"published":`, n.Published)
 		b = jsonout.Optional(b, `,"expiry":`, n.Expiry)
+		if n.Data != "" {
+			b = append(append(b, `,"data":`...), n.Data...)
+		}
 		b = append(b, '}')
 	}
 	if l := it.Location; l != nil {

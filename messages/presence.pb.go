@@ -671,6 +671,7 @@ type Note struct {
 	Pinned        bool                   `protobuf:"varint,2,opt,name=pinned,proto3" json:"pinned,omitempty"`
 	Published     int64                  `protobuf:"varint,3,opt,name=published,proto3" json:"published,omitempty"` // Unix ms
 	Expiry        int64                  `protobuf:"varint,4,opt,name=expiry,proto3" json:"expiry,omitempty"`       // Unix ms, 0 = never
+	Data          string                 `protobuf:"bytes,5,opt,name=data,proto3" json:"data,omitempty"`            // the app's own: a JSON value of at most 256 bytes; may be empty
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -731,6 +732,13 @@ func (x *Note) GetExpiry() int64 {
 		return x.Expiry
 	}
 	return 0
+}
+
+func (x *Note) GetData() string {
+	if x != nil {
+		return x.Data
+	}
+	return ""
 }
 
 type Calendar struct {
@@ -2089,12 +2097,13 @@ const file_presence_proto_rawDesc = "" +
 	"\favailability\x18\x01 \x01(\rR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x02 \x01(\rR\bactivity\x12\x1a\n" +
 	"\bshow_end\x18\x8c\x01 \x01(\bR\ashowEnd\x12&\n" +
-	"\x0ewithout_device\x18\xb4\x01 \x01(\bR\rwithoutDevice\"n\n" +
+	"\x0ewithout_device\x18\xb4\x01 \x01(\bR\rwithoutDevice\"\x82\x01\n" +
 	"\x04Note\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\tR\acontent\x12\x16\n" +
 	"\x06pinned\x18\x02 \x01(\bR\x06pinned\x12\x1c\n" +
 	"\tpublished\x18\x03 \x01(\x03R\tpublished\x12\x16\n" +
-	"\x06expiry\x18\x04 \x01(\x03R\x06expiry\"@\n" +
+	"\x06expiry\x18\x04 \x01(\x03R\x06expiry\x12\x12\n" +
+	"\x04data\x18\x05 \x01(\tR\x04data\"@\n" +
 	"\bCalendar\x124\n" +
 	"\aentries\x18\x01 \x03(\v2\x1a.rollcall.v1.CalendarEntryR\aentries\"\xbb\x01\n" +
 	"\rCalendarEntry\x12\x12\n" +

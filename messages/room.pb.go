@@ -167,7 +167,8 @@ type RoomMember struct {
 	UserName      string                 `protobuf:"bytes,2,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"` // the name in the member's token; empty if that has a GUID
 	Availability  string                 `protobuf:"bytes,3,opt,name=availability,proto3" json:"availability,omitempty"`
 	Activity      string                 `protobuf:"bytes,4,opt,name=activity,proto3" json:"activity,omitempty"`
-	Data          string                 `protobuf:"bytes,5,opt,name=data,proto3" json:"data,omitempty"` // JSON; may be empty
+	Data          string                 `protobuf:"bytes,5,opt,name=data,proto3" json:"data,omitempty"`                         // JSON; may be empty
+	NoteData      string                 `protobuf:"bytes,6,opt,name=note_data,json=noteData,proto3" json:"note_data,omitempty"` // the data of the person's note, likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -233,6 +234,13 @@ func (x *RoomMember) GetActivity() string {
 func (x *RoomMember) GetData() string {
 	if x != nil {
 		return x.Data
+	}
+	return ""
+}
+
+func (x *RoomMember) GetNoteData() string {
+	if x != nil {
+		return x.NoteData
 	}
 	return ""
 }
@@ -725,14 +733,15 @@ const file_room_proto_rawDesc = "" +
 	"\x05_sizeB\x0e\n" +
 	"\f_data_age_ms\"\x1f\n" +
 	"\tLeaveRoom\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\x91\x01\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"\xae\x01\n" +
 	"\n" +
 	"RoomMember\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
 	"\tuser_name\x18\x02 \x01(\tR\buserName\x12\"\n" +
 	"\favailability\x18\x03 \x01(\tR\favailability\x12\x1a\n" +
 	"\bactivity\x18\x04 \x01(\tR\bactivity\x12\x12\n" +
-	"\x04data\x18\x05 \x01(\tR\x04data\"\xc2\x01\n" +
+	"\x04data\x18\x05 \x01(\tR\x04data\x12\x1b\n" +
+	"\tnote_data\x18\x06 \x01(\tR\bnoteData\"\xc2\x01\n" +
 	"\tRoomEntry\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x10\n" +
 	"\x03mri\x18\x02 \x01(\tR\x03mri\x12\x1b\n" +

@@ -277,7 +277,7 @@ func TestNextMidnightThatSummerTimeSkips(t *testing.T) {
 
 // Every active user has a State, and many have hundreds of entries.
 func TestStateAndEntryStaySmall(t *testing.T) {
-	if state, entry := unsafe.Sizeof(State{}), unsafe.Sizeof(Entry{}); state > 136 || entry > 40 {
+	if state, entry := unsafe.Sizeof(State{}), unsafe.Sizeof(Entry{}); state > 152 || entry > 40 {
 		t.Errorf("a State has %d bytes and an Entry %d", state, entry)
 	}
 }

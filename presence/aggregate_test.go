@@ -309,6 +309,7 @@ func TestVisible(t *testing.T) {
 		"forced":          {func(s *State) { s.Forced, s.ForcedUntil = true, 9 }, false},
 		"note times":      {func(s *State) { s.Note.Published, s.Note.Expiry = 8, 9 }, false},
 		"note":            {func(s *State) { s.Note.Content = "y" }, true},
+		"note's data":     {func(s *State) { s.Note.Data = "1" }, true},
 		"pinned":          {func(s *State) { s.Note.Pinned = true }, true},
 		"availability":    {func(s *State) { s.Availability = Away }, true},
 		"activity":        {func(s *State) { s.Activity = ActInACall }, true},

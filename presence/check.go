@@ -1,6 +1,8 @@
 package presence
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
@@ -17,6 +19,7 @@ const (
 	MaxTargets    = 1000  // the maximum number of users that one endpoint watches
 	MaxPlaceID    = 128   // the maximum length of a place's id, in bytes
 	MaxSessionID  = 128   // the maximum length of the id of a session, call or endpoint, in bytes
+	MaxData       = 256   // the maximum length of an app's data on a note or a room's member, in bytes
 	maxReplyBytes = 1120  // the maximum length of an automatic reply; the same as a note's, since both go to every watcher
 )
 
@@ -159,7 +162,7 @@ func checkValue(value Value) error {
 	case Preferred:
 		return checkStoredPair(pairIn(value))
 	case Note:
-		return CheckNote(v.Content)
+		return cmp.Or(CheckNote(v.Content), CheckData(v.Data))
 	case Plan:
 		return v.check()
 	case WorkingHours:
@@ -340,6 +343,18 @@ func CheckNote(s string) error {
 	}
 	if problem := noteBreaks.problem(s); problem != "" {
 		return fmt.Errorf("%s: %w", problem, ErrNote)
+	}
+	return nil
+}
+
+// CheckData validates an app's own data. It returns [ErrValue] unless s is empty, or a JSON value on one line of at most
+// [MaxData] bytes. Gateways copy it into their answers as it is.
+func CheckData(s string) error {
+	switch {
+	case len(s) > MaxData:
+		return fmt.Errorf("data: has %d bytes as JSON, want at most %d: %w", len(s), MaxData, ErrValue)
+	case s != "" && (!utf8.ValidString(s) || !json.Valid([]byte(s)) || strings.ContainsAny(s, "\r\n")):
+		return fmt.Errorf("data: want a JSON value on one line: %w", ErrValue)
 	}
 	return nil
 }

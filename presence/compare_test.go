@@ -11,7 +11,7 @@ var different = []Value{
 	Session{}, Session{Availability: Busy}, Session{Activity: ActBusy}, Session{Device: Web}, Session{App: true},
 	Session{Leased: true}, Session{LastActive: 1}, Session{LastActive: -1},
 	Preferred{}, Preferred{Availability: Busy}, Preferred{Activity: ActBusy},
-	Note{}, Note{Content: "x"}, Note{Pinned: true}, Note{Published: 1}, Note{Expiry: 1},
+	Note{}, Note{Content: "x"}, Note{Pinned: true}, Note{Data: "1"}, Note{Published: 1}, Note{Expiry: 1},
 	Calendar{}, Calendar{[]Entry{{}}}, Calendar{[]Entry{{}, {}}}, Calendar{[]Entry{{Kind: Focus}}}, Calendar{[]Entry{{Start: 1}}},
 	Calendar{[]Entry{{End: 1}}}, Calendar{[]Entry{{Message: "x"}}}, Calendar{[]Entry{{}, {Start: 1}}},
 	KeyedCalendar{}, KeyedCalendar{Calendar: Calendar{[]Entry{{}}}}, KeyedCalendar{Application: 1},

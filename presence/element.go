@@ -128,9 +128,13 @@ type Preferred struct {
 // never.
 type Note struct {
 	Content           string
+	Data              string // the app's own JSON value, or ""; see [CheckData]
 	Pinned            bool
 	Published, Expiry int64
 }
+
+// Empty reports whether the note has neither text nor data, and so is not shown.
+func (n Note) Empty() bool { return n.Content == "" && n.Data == "" }
 
 // Calendar holds the user's calendar entries, at most [MaxEntries].
 type Calendar struct{ Entries []Entry }
@@ -440,6 +444,7 @@ func compareNotes(a, b Note) int {
 		cmp.Compare(a.Expiry, b.Expiry),
 		cmp.Compare(a.Content, b.Content),
 		compareBool(a.Pinned, b.Pinned),
+		cmp.Compare(a.Data, b.Data), // above the copy of a node that drops it
 	)
 }
 

@@ -114,7 +114,8 @@ func (u *Update) name(home bool) string {
 
 // size estimates the update's size in a batch, in bytes.
 func (u *Update) size() int {
-	return 140 + len(u.Publisher.MRI) + len(u.State.Note.Content) + len(u.State.OutOfOfficeMessage) + len(u.State.Location.PlaceID)
+	s := &u.State
+	return 140 + len(u.Publisher.MRI) + len(s.Note.Content) + len(s.Note.Data) + len(s.OutOfOfficeMessage) + len(s.Location.PlaceID)
 }
 
 // Deliverer posts the messages of owners to the mailboxes of this gateway's endpoints. It implements user.LocalGateway.

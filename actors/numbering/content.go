@@ -24,7 +24,7 @@ func ContentOf(s *presence.State, blocked []uint64) Content {
 		uint64(s.Location.Type)<<24 | uint64(s.LocationSource)<<32 |
 		bit(s.OutOfOffice)<<40 | bit(s.OutsideHours)<<41 | bit(s.Note.Pinned)<<42)
 	sum = shard.SplitMix(shard.SplitMix(sum^active) ^ uint64(s.BackAt) ^ uint64(s.BackOn)<<32)
-	for i, text := range [...]string{s.Note.Content, s.OutOfOfficeMessage, s.Location.PlaceID} {
+	for i, text := range [...]string{s.Note.Content, s.OutOfOfficeMessage, s.Location.PlaceID, s.Note.Data} {
 		if text != "" {
 			sum = shard.SplitMix((sum + uint64(i)) ^ xxhash.Sum64String(text))
 		}

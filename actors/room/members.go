@@ -35,7 +35,8 @@ type placed struct {
 
 func (w *worker) onState(u presence.UserID, is status) {
 	p := w.people[u]
-	if p == nil || p.known && is.availability == p.availability && is.activity == p.activity && slices.Equal(is.blocked, p.blocked) {
+	if p == nil || p.known && is.availability == p.availability && is.activity == p.activity && is.noteData == p.noteData &&
+		slices.Equal(is.blocked, p.blocked) {
 		return
 	}
 	wasVisible, blocked := p.visible(), p.blocked

@@ -19,6 +19,7 @@ type People interface {
 type status struct {
 	availability presence.Availability
 	activity     presence.Activity
+	noteData     string
 	blocked      []uint64
 }
 
@@ -103,7 +104,7 @@ func (s *States) send(u presence.UserID, holders uint32) {
 			if in.states == nil {
 				in.states = map[presence.UserID]status{}
 			}
-			in.states[u] = status{state.Availability, state.Activity, blocked}
+			in.states[u] = status{state.Availability, state.Activity, state.Note.Data, blocked}
 		})
 	}
 }

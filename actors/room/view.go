@@ -18,10 +18,17 @@ type Member struct {
 	Availability presence.Availability
 	Activity     presence.Activity
 	Data         string
+	NoteData     string // the data of the person's note
 }
 
 // size returns an upper bound of the member's encoding, in bytes. Escapes may double a name.
-func (m *Member) size() int { return 128 + len(m.User) + 2*len(m.UserName) + len(m.Data) }
+func (m *Member) size() int {
+	size := 128 + len(m.User) + 2*len(m.UserName) + len(m.Data)
+	if m.NoteData != "" {
+		size += len(`,"note":{"content":"","data":}`) + len(m.NoteData)
+	}
+	return size
+}
 
 // view holds the members who do not hide from everybody. It is immutable, and an unchanged member is the same pointer in
 // the next view.
@@ -230,7 +237,7 @@ func (m *member) look() (shown *Member, typing bool) {
 		}
 		typing = typing || e.Typing && (e.copy == nil || !e.copy.lost())
 	}
-	is := Member{m.person.id.MRI, newest.UserName, m.person.availability, m.person.activity, newest.Data}
+	is := Member{m.person.id.MRI, newest.UserName, m.person.availability, m.person.activity, newest.Data, m.person.noteData}
 	if m.shown == nil || *m.shown != is {
 		m.shown = new(is)
 	}

@@ -15,8 +15,8 @@ import (
 
 // The limits of rooms.
 const (
-	MaxName = 128 // the length of a room's name, in bytes
-	MaxData = 256 // the size of a member's data, in bytes
+	MaxName = 128              // the length of a room's name, in bytes
+	MaxData = presence.MaxData // the size of a member's data, in bytes
 	// MaxRooms is the number of rooms that one connection can be in.
 	MaxRooms   = 128   // the rooms of one connection
 	MaxMembers = 2_000 // the people in one room, including those who hide

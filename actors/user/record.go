@@ -8,6 +8,7 @@ import (
 	"rollcall/actors/write"
 	"rollcall/cluster"
 	"rollcall/cluster/mailbox"
+	"rollcall/cluster/topology"
 	"rollcall/internal/limit"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -53,6 +54,10 @@ func (r *record) aggregateAfter(now time.Time, last presence.State) (presence.St
 	state, next := presence.AggregateAfter(&r.Record, now, r.rules(), last)
 	if r.gone {
 		state = r.unpublished()
+	}
+	if state.Note.Data != "" && !r.env.Node.Table().AllSpeak(topology.NoteDataProtocol) {
+		// A node has been rolled back. It drops the data, so its checksums would never agree with this owner's.
+		state.Note.Data = ""
 	}
 	return state, online.NextChange(next)
 }

@@ -20,4 +20,5 @@ const (
 	ReadsProtocol         = 12 // the message Reads
 	BackgroundProtocol    = 12 // the policy's setting background
 	QuietProtocol         = 12 // the longer wait for a quiet device of a lost gateway
+	NoteDataProtocol      = 12 // an app's data on a note
 )

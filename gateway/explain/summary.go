@@ -233,6 +233,9 @@ func saidText(v presence.Value) string {
 	case presence.Location:
 		return strings.TrimSpace(v.Type.String() + " " + v.PlaceID)
 	case presence.Note:
+		if v.Content == "" && v.Data != "" {
+			return "(only an app's data)"
+		}
 		return cmp.Or(v.Content, "(its text is not kept)")
 	}
 	return ""

@@ -1,14 +1,17 @@
 package front
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"rollcall/actors/online"
 	"rollcall/actors/write"
+	"rollcall/cluster/topology"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/lenientjson"
 	"rollcall/internal/parse"
@@ -42,6 +45,9 @@ type Source struct {
 	End           string `json:"end"`
 	FirstDay      string `json:"firstDay"`
 	LastDay       string `json:"lastDay"`
+
+	// Data is the app's own value on a note. The frame enterRoom uses the field too.
+	Data json.RawMessage `json:"data" lenient:"opaque"`
 
 	// Refused lists the parts that Publication left out, each with the reason. The rest of the source is published.
 	Refused []string `json:"-"`
@@ -85,7 +91,7 @@ var sources = map[string]source{
 	"client":    {0, (*reading).client, "availability activity endpoint device idleMs"},
 	"app":       {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).app, "key availability activity duration idleMs"},
 	"preferred": {auth.PresenceReadWriteAll, (*reading).preferred, "availability activity duration showEnd withoutDevice"},
-	"note":      {auth.PresenceReadWriteAll, (*reading).note, "note pinned duration"},
+	"note":      {auth.PresenceReadWriteAll, (*reading).note, "note data pinned duration"},
 	"calendar":  {auth.SourcesWriteAll, (*reading).calendar, "key entries"},
 	"call":      {auth.SourcesWriteAll, (*reading).call, "key parties presenting duration"},
 	"location":  {auth.PresenceReadWriteAll | auth.SourcesWriteAll, (*reading).location, "key locationType placeId duration endsWithDay"},
@@ -136,6 +142,11 @@ func (f *Front) Publication(id *auth.Identity, s *Source, o Origin) (presence.Us
 	m, err := r.mutation(kind)
 	if err != nil {
 		return user, write.Publish{}, messages.ErrorOf(err)
+	}
+	if n, _ := m.Value.(presence.Note); n.Data != "" {
+		if err := f.Actors.Data.Table.Require(topology.NoteDataProtocol, "would drop the data of a note"); err != nil {
+			return user, write.Publish{}, err
+		}
 	}
 	if m.EndsWithDay && m.Expires == 0 {
 		m.Expires = f.dayEnd(user, now).UnixMilli()
@@ -341,23 +352,47 @@ func (r *reading) preferred() (presence.Mutation, error) {
 	return m, err
 }
 
-// note sets the user's note. An empty text removes the note.
+// note sets the user's note. An empty text without data removes the note.
 func (r *reading) note() (presence.Mutation, error) {
 	m := presence.Mutation{Key: presence.NoteKey}
 	if r.Clear {
 		return m, nil
 	}
-	r.Note = parse.PastedText(r.Note)
-	if r.Clear = r.Note == ""; r.Clear {
-		return m, cmp.Or(r.Lost("note"), r.checkOmittedNote())
+	data, err := CompactData(r.Data)
+	if err != nil {
+		return m, err
 	}
-	if err := presence.CheckNote(r.Note); err != nil {
+	note := presence.Note{Content: parse.PastedText(r.Note), Data: data, Pinned: r.Pinned, Published: r.now.UnixMilli()}
+	if note.Content == "" {
+		if err := r.Lost("note"); err != nil {
+			return m, err
+		}
+	}
+	if note.Empty() {
+		r.Clear = true
+		return m, r.checkOmittedNote()
+	}
+	if err := presence.CheckNote(note.Content); err != nil {
 		return m, fmt.Errorf("note: %w", err)
 	}
-	until, err := r.until(0, maxLasting)
-	m.Value = presence.Note{Content: r.Note, Pinned: r.Pinned, Published: r.now.UnixMilli(), Expiry: until}
-	m.Expires = until
+	if err := presence.CheckData(note.Data); err != nil {
+		return m, err
+	}
+	note.Expiry, err = r.until(0, maxLasting)
+	m.Value, m.Expires = note, note.Expiry
 	return m, err
+}
+
+// CompactData returns an app's data without white space. It is "" for none and for null.
+func CompactData(data []byte) (string, error) {
+	var b bytes.Buffer
+	if len(data) > 0 && (!utf8.Valid(data) || json.Compact(&b, data) != nil) {
+		return "", messages.ErrBadRequest.With("data: want a JSON value")
+	}
+	if b.String() == "null" {
+		return "", nil
+	}
+	return b.String(), nil
 }
 
 // checkOmittedNote handles a request without a "note" field. It refuses one that sets pinned or duration, because the

@@ -91,6 +91,9 @@ func source(m *messages.SourcePublish) front.Source {
 		WithoutDevice: m.GetWithoutDevice(), EndsWithDay: m.GetEndsWithDay(),
 		Start: messages.TimeJSON(m.GetStart()), End: messages.TimeJSON(m.GetEnd()), FirstDay: m.GetFirstDay(), LastDay: m.GetLastDay(),
 	}
+	if data := m.GetNote().GetData(); data != "" {
+		s.Data = []byte(data)
+	}
 	switch ms := m.GetDurationMs(); {
 	case ms > 0:
 		s.Lasting = time.Duration(min(ms, maxDuration.Milliseconds())) * time.Millisecond

@@ -16,15 +16,17 @@ const (
 )
 
 type roomMemberJSON struct {
-	User         string          `json:"user"`
-	UserName     string          `json:"userName,omitempty"`
-	Availability string          `json:"availability"`
-	Activity     string          `json:"activity"`
-	Data         json.RawMessage `json:"data,omitempty"`
+	User         string            `json:"user"`
+	UserName     string            `json:"userName,omitempty"`
+	Availability string            `json:"availability"`
+	Activity     string            `json:"activity"`
+	Data         json.RawMessage   `json:"data,omitempty"`
+	Note         messages.NoteJSON `json:"note,omitzero"` // without its text
 }
 
 func memberJSON(m *room.Member) roomMemberJSON {
-	return roomMemberJSON{m.User, m.UserName, m.Availability.String(), m.Activity.String(), json.RawMessage(m.Data)}
+	note := messages.NoteJSON{Data: messages.RawJSON(m.NoteData)}
+	return roomMemberJSON{m.User, m.UserName, m.Availability.String(), m.Activity.String(), json.RawMessage(m.Data), note}
 }
 
 func (jsonCodec) room(f *room.Frame) []byte {
@@ -57,7 +59,9 @@ func (jsonCodec) room(f *room.Frame) []byte {
 }
 
 func memberProto(m *room.Member) *messages.RoomMember {
-	return &messages.RoomMember{User: m.User, UserName: m.UserName, Availability: m.Availability.String(), Activity: m.Activity.String(), Data: m.Data}
+	return &messages.RoomMember{
+		User: m.User, UserName: m.UserName, Availability: m.Availability.String(), Activity: m.Activity.String(), Data: m.Data, NoteData: m.NoteData,
+	}
 }
 
 func (protoCodec) room(f *room.Frame) []byte {
@@ -78,7 +82,8 @@ func (protoCodec) room(f *room.Frame) []byte {
 
 func (f *frame) setEnterRoom(m *messages.EnterRoom) {
 	f.Type = typeEnterRoom
-	f.roomFields = roomFields{Room: m.GetRoom(), Data: json.RawMessage(m.GetData()), Typing: m.GetTyping(), Listen: m.GetListen(), Grant: m.GetGrant()}
+	f.roomFields = roomFields{Room: m.GetRoom(), Typing: m.GetTyping(), Listen: m.GetListen(), Grant: m.GetGrant()}
+	f.Data = json.RawMessage(m.GetData())
 	if m != nil {
 		f.DataAgeMS = m.DataAgeMs
 	}

@@ -1,13 +1,10 @@
 package native
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"sync/atomic"
 	"time"
-	"unicode/utf8"
 
 	"rollcall/actors/room"
 	"rollcall/gateway/auth"
@@ -24,14 +21,14 @@ const defaultRoomSize = 50
 // maxDataAge is the age at which a member's data gets no older.
 const maxDataAge = 366 * 24 * time.Hour
 
-// roomFields are the fields of the frames enterRoom and leaveRoom, except for the size, which they share with watchGroup.
+// roomFields are the fields of the frames enterRoom and leaveRoom, except for the size and the data, which they share with
+// watchGroup and publish.
 type roomFields struct {
-	Room      string          `json:"room"`
-	Data      json.RawMessage `json:"data" lenient:"opaque"`
-	DataAgeMS *int64          `json:"dataAgeMs"`
-	Typing    bool            `json:"typing"`
-	Listen    bool            `json:"listen"`
-	Grant     string          `json:"grant"`
+	Room      string `json:"room"`
+	DataAgeMS *int64 `json:"dataAgeMs"`
+	Typing    bool   `json:"typing"`
+	Listen    bool   `json:"listen"`
+	Grant     string `json:"grant"`
 }
 
 func (s *stream) enterRoom(f *frame) error {
@@ -47,7 +44,7 @@ func (s *stream) enterRoom(f *frame) error {
 		r.DataAge = new(time.Duration(min(max(*f.DataAgeMS, 0), maxDataAge.Milliseconds())) * time.Millisecond)
 	}
 	var err error
-	if r.Data, err = compactData(f.Data); err != nil {
+	if r.Data, err = front.CompactData(f.Data); err != nil {
 		return err
 	}
 	if r.Allowed, err = s.rightTo(f.Room, f.Grant); err != nil {
@@ -70,18 +67,6 @@ func memberName(id *auth.Identity) string {
 		return guid
 	}
 	return id.UserName
-}
-
-// compactData returns a member's data without white space. It is "" for none and for null.
-func compactData(data []byte) (string, error) {
-	var b bytes.Buffer
-	if len(data) > 0 && (!utf8.Valid(data) || json.Compact(&b, data) != nil) {
-		return "", messages.ErrBadRequest.With("data: want a JSON value")
-	}
-	if b.String() == "null" {
-		return "", nil
-	}
-	return b.String(), nil
 }
 
 var errRoomNotGranted = messages.ErrForbidden.With("the token does not allow this room: list it in the claim sees.rooms")

@@ -137,6 +137,7 @@ func compareStates(a, b presence.State) int {
 		cmp.Compare(a.Note.Expiry, b.Note.Expiry),
 		cmp.Compare(a.Note.Content, b.Note.Content),
 		cmp.Compare(truth(a.Note.Pinned), truth(b.Note.Pinned)),
+		cmp.Compare(a.Note.Data, b.Note.Data),
 		cmp.Compare(a.Location.Type, b.Location.Type),
 		cmp.Compare(a.Location.PlaceID, b.Location.PlaceID),
 		cmp.Compare(a.LocationSource, b.LocationSource),

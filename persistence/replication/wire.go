@@ -287,7 +287,7 @@ func state(m *messages.State) (presence.State, error) {
 }
 
 func checkState(s *presence.State) error {
-	if n := len(s.OutOfOfficeMessage) + len(s.Note.Content) + len(s.Location.PlaceID); n > maxText {
+	if n := len(s.OutOfOfficeMessage) + len(s.Note.Content) + len(s.Note.Data) + len(s.Location.PlaceID); n > maxText {
 		return fmt.Errorf("%w: a state with %d bytes of text", errInvalid, n)
 	}
 	return nil

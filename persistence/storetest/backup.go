@@ -32,7 +32,7 @@ func Rich(u presence.UserID, now time.Time) users.Commit {
 		}),
 		add(presence.SessionKey("gone"), soon, nil),
 		add(presence.PreferredKey, soon, presence.Preferred{Availability: presence.DoNotDisturb, Activity: presence.ActDoNotDisturb}),
-		add(presence.NoteKey, time.Time{}, presence.Note{Content: "back at 3", Pinned: true, Published: now.UnixMilli()}),
+		add(presence.NoteKey, time.Time{}, presence.Note{Content: "back at 3", Data: `{"emoji":"☕"}`, Pinned: true, Published: now.UnixMilli()}),
 		add(presence.BlockKey(User(Contoso, 900)), time.Time{}, presence.Block{}),
 		add(presence.BlockKey(User(Contoso, 901)), time.Time{}, nil),
 		add(presence.WatchKey("phone"), soon, presence.NewWatch([]presence.UserID{User(Contoso, 1), User(Contoso, 2)})),

@@ -40,8 +40,11 @@ export interface Presence {
   backAt?: string;
   /** The working day that begins at `backAt`, such as 2030-07-15, after an absence in whole days. */
   backOn?: string;
-  /** `published` and `expiry` are set only when users read their own presence over HTTP. */
-  note?: { content: string; pinned?: boolean; published?: string; expiry?: string };
+  /**
+   * `data` is the app's own, and comes from the user's client. With it, `content` may be empty. `published` and `expiry` are
+   * set only when users read their own presence over HTTP.
+   */
+  note?: { content: string; data?: unknown; pinned?: boolean; published?: string; expiry?: string };
   location?: { type: LocationType; source: 'Manual' | 'Scheduled' | 'Automatic'; placeId?: string };
   /** When the preferred presence expires. Set only when users read their own presence over HTTP. */
   forced?: { until?: string; withoutDevice?: true };
@@ -96,13 +99,8 @@ export type Preferred = { source: 'preferred'; duration?: string; showEnd?: bool
   | { availability: 'Offline'; activity?: 'OffWork' }
 );
 
-export interface Note {
-  source: 'note';
-  /** At most 280 characters. */
-  note: string;
-  pinned?: boolean;
-  duration?: string;
-}
+/** A text of at most 280 characters, the app's own `data` of at most 256 bytes as JSON, or both. It replaces both. */
+export type Note = { source: 'note'; pinned?: boolean; duration?: string } & ({ note: string; data?: unknown } | { note?: string; data: unknown });
 
 export interface CalendarEntry {
   kind: 'meeting' | 'focus' | 'outOfOffice';
@@ -222,6 +220,8 @@ export interface RoomMember<Data = unknown> {
   activity: Activity;
   /** What the member's client has sent. Trust it no more than any other input. */
   data?: Data;
+  /** The data of the person's note, which is likewise their client's. A room does not show its text. */
+  note?: { content: ''; data: unknown };
 }
 
 export interface EnterRoom {

@@ -15,7 +15,7 @@ const page = `<!doctype html><html lang="en"><title>elements</title><meta name="
   const watchers = new Set();
   window.published = [];
   window.show = (changes) => {
-    for (const [user, availability, activity = availability] of changes) known.set(user, { user, version: 'A1', availability, activity });
+    for (const [user, availability, activity = availability, more] of changes) known.set(user, { user, version: 'A1', availability, activity, ...more });
     for (const { users, changed } of watchers) for (const [user] of changes) if (users.has(user)) changed(known.get(user));
   };
   window.client = {
@@ -173,6 +173,17 @@ test('a status does not inherit the duration of the last', async () => {
     return globalThis.published;
   });
   assert.deepEqual(published.map(({ duration }) => duration), ['PT30M', undefined]);
+  await tab.context().close();
+});
+
+test("an app's data stays on a note only while its text does", async () => {
+  const tab = await open();
+  await tab.evaluate(() => show([['me', 'Busy', 'Busy', { note: { content: 'Away', data: { emoji: 'palm' } } }]]));
+  for (const text of ['Away', 'Back']) {
+    await tab.getByRole('textbox', { name: 'Note' }).fill(text);
+    await tab.keyboard.press('Enter');
+  }
+  assert.deepEqual(await tab.evaluate(() => published), [{ source: 'note', note: 'Away', data: { emoji: 'palm' } }, { source: 'note', note: 'Back' }]);
   await tab.context().close();
 });
 

@@ -122,7 +122,7 @@ func (w *orderWriter) callWith(ctx context.Context, r request, url string, body,
 // ownItem is a user's presence, as far as it is compared.
 type ownItem struct {
 	Activity    string
-	Note        struct{ Content string }
+	Note        struct{ Content, Data string }
 	OutOfOffice struct{ Message string }
 	Location    struct{ PlaceID string }
 }
@@ -246,6 +246,10 @@ func signIn(ctx context.Context, w *orderWriter) error { return publishApp(ctx, 
 var nativeKinds = []*valueKind{
 	{name: "HTTP app session", valueView: stateView(appStates), write: publishApp, bursts: true},
 	{name: "HTTP note", valueView: noteView, write: publishNote, bursts: true},
+	{
+		name: "HTTP note's data", valueView: textView(func(i *ownItem) string { return i.Note.Data }),
+		write: publishes("note", "", func(value int) object { return object{"data": valueText(value)} }),
+	},
 	{
 		name: "HTTP preferred state", valueView: stateView(preferredStates), prepare: signIn,
 		write: publishes("preferred", "", stateFields(preferredStates)),

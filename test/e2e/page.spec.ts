@@ -191,3 +191,32 @@ test('a note and a status keep their ends in another tab and after a reload', as
   await other.button('Share note').click();
   await expect(selected(alice, 'Keep for')).toHaveText('Until I clear it');
 });
+
+test("an app's data on a note is not drawn, stays with its text, and can be cleared", async ({ open, node }) => {
+  const alice = await open('alice');
+  await connected(alice);
+  const grant = (await (await fetch(`${node.url}/dev/token?user=alice`)).json()) as { access_token: string };
+  const headers = { Authorization: `Bearer ${grant.access_token}`, 'Content-Type': 'application/json' };
+  const data = { emoji: '🌴' };
+  const publish = (note: string) =>
+    fetch(`${node.url}/v1/publish`, { method: 'POST', headers, body: JSON.stringify({ source: 'note', note, data }) });
+  const stored = async () => {
+    const answer = await fetch(`${node.url}/v1/presence?user=a11ce000-6c1f-4f0e-a9be-000000000001`, { headers });
+    return ((await answer.json()) as { items: { note?: object }[] }).items[0].note;
+  };
+
+  await publish('Away');
+  await expect(alice.noteField).toHaveValue('Away');
+  await alice.page.getByLabel('Keep for').selectOption('1 hour');
+  await alice.button('Share note').click();
+  await expect.poll(stored).toHaveProperty('expiry');
+  expect(await stored()).toMatchObject({ content: 'Away', data });
+  await alice.share('Back');
+  await expect.poll(stored).toHaveProperty('content', 'Back');
+  expect(await stored()).not.toHaveProperty('data');
+
+  await publish('');
+  await expect(alice.noteField).toHaveValue('');
+  await alice.button('Clear').click();
+  await expect.poll(stored).toBeUndefined();
+});

@@ -140,7 +140,7 @@ func (n *node) plant() {
 	entries := fmt.Sprintf(`"entries":[{"kind":"outOfOffice","start":%q,"end":%q,"message":"zqxreply"}]}`, at(-time.Hour), at(time.Hour))
 	for _, r := range [][3]string{
 		{"POST", "/v1/publish", `{"source":"app","key":"zqxapp","availability":"Available","activity":"Available","duration":"PT1H"}`},
-		{"POST", "/v1/publish", `{"source":"note","note":"zqxnote"}`},
+		{"POST", "/v1/publish", `{"source":"note","note":"zqxnote","data":"zqxdata"}`},
 		{"POST", "/v1/publish", `{"source":"location","key":"manual","locationType":"office","placeId":"zqxplace"}`},
 		{"POST", "/v1/publish", `{"source":"calendar",` + entries},
 		{"POST", "/v1/publish", `{"source":"calendar","key":"zqxcalendar",` + entries},

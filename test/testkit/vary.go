@@ -1,6 +1,7 @@
 package testkit
 
 import (
+	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -63,6 +64,8 @@ func setField(v reflect.Value, n int64, path string) {
 	switch {
 	case v.Kind() == reflect.Bool:
 		v.SetBool(n == 1)
+	case v.Kind() == reflect.String && v.Type().Implements(reflect.TypeFor[json.Marshaler]()):
+		v.SetString(fmt.Sprint(n)) // the text is itself JSON
 	case v.Kind() == reflect.String:
 		v.SetString(fmt.Sprintf("8:%d", n))
 	case v.Type() == reflect.TypeFor[time.Duration]():

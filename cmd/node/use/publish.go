@@ -3,6 +3,7 @@ package use
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ type Publish struct {
 	Availability  string   `help:"Available, Busy, DoNotDisturb, BeRightBack, Away or Offline."`
 	Activity      string   `help:"Activity, such as InACall. Optional if the availability has a default activity."`
 	Note          string   `help:"Status note, up to 280 characters. An empty one clears the note."`
+	NoteData      string   `name:"note-data" placeholder:"JSON" help:"The app's own data on the note, as '{\"emoji\":\"🌴\"}'. Up to 256 bytes. It needs no --note."`
 	Pinned        bool     `help:"Show the note to those who write to the user."`
 	Duration      string   `help:"How long, as 30m or PT30M. Default: 1h for a state, for ever for a note, the working day for a location."`
 	Source        string   `enum:"auto,client,app,preferred,note,calendar,location,leave" default:"auto" help:"Source of the state: client (while this runs), app, preferred (shows while signed in somewhere), note, calendar, location, leave. auto: whichever sources show the state without a sign-in."`
@@ -64,8 +66,11 @@ func (p *Publish) AfterApply(k *kong.Context) error {
 // aboutNote reports whether the command publishes or clears the note. An empty --note together with a new state does
 // neither, since it may come from an unset shell variable.
 func (p *Publish) aboutNote() bool {
-	return p.Note != "" || p.Source == "note" || p.emptyNote && (p.Clear || p.Availability == "")
+	return p.hasNote() || p.Source == "note" || p.emptyNote && (p.Clear || p.Availability == "")
 }
+
+// hasNote reports whether the flags give the note a text or data.
+func (p *Publish) hasNote() bool { return p.Note != "" || p.NoteData != "" }
 
 // Run publishes the state or note and prints the result.
 func (p *Publish) Run(ctx context.Context, out io.Writer) error {
@@ -263,8 +268,10 @@ func (p *Publish) parse() (s publication, err error) {
 	case p.Clear:
 	case needs && p.Availability == "":
 		err = errors.New("say what to publish: --availability Busy, or --note \"back at 3\", or --clear")
-	case p.Source == "note" && p.Note == "" && !p.emptyNote:
+	case p.Source == "note" && !p.hasNote() && !p.emptyNote:
 		err = errors.New("--source note needs --note, or --clear")
+	case p.NoteData != "" && !json.Valid([]byte(p.NoteData)):
+		err = fmt.Errorf(`--note-data %s: use a JSON value in single quotation marks, as '{"emoji":"🌴"}'`, p.NoteData)
 	}
 	return s, err
 }
@@ -281,6 +288,7 @@ func (p *Publish) warnOfUnused(stderr io.Writer) {
 		flag, when string
 	}{
 		{is("client", "calendar", "location") && p.Note != "", "--note", withSource},
+		{is("client", "calendar", "location", "leave") && p.NoteData != "", "--note-data", withSource},
 		{is("note", "calendar", "location", "leave") && p.Availability != "", "--availability", withSource},
 		{is("calendar", "leave") && p.Duration != "", "--duration", withSource},
 		{!is("location") && p.Location != "", "--location", withSource},
@@ -293,7 +301,7 @@ func (p *Publish) warnOfUnused(stderr io.Writer) {
 		{p.emptyNote && !p.aboutNote(), "An empty --note", "beside --availability"},
 		{p.Clear && p.Duration != "", "--duration", withClear},
 		{p.Activity != "" && p.Availability == "", "--activity", "without --availability"},
-		{p.Pinned && (p.Note == "" || p.Clear), "--pinned", "without a note to publish"},
+		{p.Pinned && (!p.hasNote() || p.Clear), "--pinned", "without a note to publish"},
 	} {
 		if f.unused {
 			cli.UnusedFlag(stderr, f.flag, f.when)
@@ -315,7 +323,7 @@ func parseDuration(text string) (time.Duration, error) {
 
 // sources returns the sources to publish, in order.
 func (s publication) sources(p *Publish) []client.Source {
-	note := client.Note{Text: p.Note, Pinned: p.Pinned, Duration: s.duration}
+	note := client.Note{Text: p.Note, Data: p.NoteData, Pinned: p.Pinned, Duration: s.duration}
 	d := s.duration
 	if d == 0 {
 		d = time.Hour
@@ -335,7 +343,7 @@ func (s publication) sources(p *Publish) []client.Source {
 	}
 	switch {
 	case !p.aboutNote() || s.only != nil:
-	case p.Note == "" && !p.Clear:
+	case !p.hasNote() && !p.Clear:
 		list = append(list, client.Cleared{Source: note})
 	default:
 		list = append(list, note)
@@ -433,6 +441,9 @@ func describe(s client.Source) string {
 		}
 		return "location: " + s.Type.String() + " for " + s.Duration.String()
 	case client.Note:
+		if s.Data != "" {
+			return fmt.Sprintf("note: %q with the data %s", s.Text, s.Data)
+		}
 		return fmt.Sprintf("note: %q", s.Text)
 	}
 	return fmt.Sprintf("%T", s)

@@ -144,10 +144,10 @@ func TestPublishAsADeviceLastsAsLongAsItRuns(t *testing.T) {
 	p := &Publish{Access: Access{Server: []string{m.URL}, User: "alice"}, Source: "client", Availability: "DoNotDisturb"}
 	go func() { ended <- p.Run(ctx, io.Discard) }()
 	w.until(`"availability":"DoNotDisturb","activity":"DoNotDisturb"`)
-	if _, err := publish(t, &Publish{Access: p.Access, Note: "back at 3"}); err != nil {
+	if _, err := publish(t, &Publish{Access: p.Access, Note: "back at 3", NoteData: `{"emoji": "☕"}`}); err != nil {
 		t.Error(err)
 	}
-	w.until(`"note":"back at 3"`)
+	w.until(`"note":"back at 3","noteData":{"emoji":"☕"}`)
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)
@@ -172,6 +172,7 @@ func TestCommandErrorsSuggestAFix(t *testing.T) {
 		"bad duration":   {Publish{Access: here, Availability: "Busy", Duration: "soon"}, "30m"},
 		"bad pair":       {Publish{Access: here, Availability: "Busy", Activity: "Focusing"}, "docs/protocol.md"},
 		"empty note":     {Publish{Access: here, Source: "note"}, "needs --note"},
+		"data as text":   {Publish{Access: here, NoteData: "🌴"}, "use a JSON value"},
 		"too long a day": {Publish{Access: here, Source: "app", Availability: "Away", Duration: "9h"}, "PT5M to PT4H"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -202,6 +203,7 @@ func TestAutoSourceIsVisibleWithoutASignIn(t *testing.T) {
 		"call":          {Publish{Availability: "busy", Activity: "inacall"}, []string{"app: Busy/InACall for 1h0m0s", "preferred: cleared"}},
 		"offline":       {Publish{Availability: "Offline"}, []string{"preferred: Offline for 1h0m0s"}},
 		"note":          {Publish{Note: "x"}, []string{`note: "x"`}},
+		"only data":     {Publish{NoteData: "[1]"}, []string{`note: "" with the data [1]`}},
 		"state, note":   {Publish{Availability: "Offline", Note: "x"}, []string{"preferred: Offline for 1h0m0s", `note: "x"`}},
 		"clear":         {Publish{Clear: true}, []string{"app: cleared", "preferred: cleared"}},
 		"clear a note":  {Publish{Clear: true, Source: "note"}, []string{"note: cleared"}},

@@ -2,6 +2,7 @@ package use
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -128,13 +129,14 @@ func (w *Watch) lines(ctx context.Context, cfg client.Config, out, problems io.W
 
 // change is a line of watch --json-lines.
 type change struct {
-	Received     time.Time `json:"received"`
-	User         string    `json:"user"`
-	Label        string    `json:"label"` // the user as written on the command line
-	Availability string    `json:"availability"`
-	Activity     string    `json:"activity"`
-	Version      string    `json:"version"`
-	Note         string    `json:"note,omitempty"`
+	Received     time.Time       `json:"received"`
+	User         string          `json:"user"`
+	Label        string          `json:"label"` // the user as written on the command line
+	Availability string          `json:"availability"`
+	Activity     string          `json:"activity"`
+	Version      string          `json:"version"`
+	Note         string          `json:"note,omitempty"`
+	NoteData     json.RawMessage `json:"noteData,omitempty"`
 }
 
 func newChange(p client.Presence, labels map[string]string) change {
@@ -143,7 +145,7 @@ func newChange(p client.Presence, labels map[string]string) change {
 		Availability: p.Availability.String(), Activity: p.Activity.String(), Version: p.Version.String(),
 	}
 	if p.Note != nil {
-		c.Note = p.Note.Text
+		c.Note, c.NoteData = p.Note.Text, json.RawMessage(p.Note.Data)
 	}
 	return c
 }

@@ -60,7 +60,12 @@ components:
       type: object
       description: The times are present only when users read their own presence.
       required: [content]
-      properties: {content: {type: string}, pinned: {type: boolean}, published: *time, expiry: *time}
+      properties:
+        content: {type: string, description: Empty if the note has only data.}
+        data: {description: Any JSON value of at most 256 bytes. The user's client chooses it.}
+        pinned: {type: boolean}
+        published: *time
+        expiry: *time
     Chosen:
       type: object
       description: In a read with devices only. The preferred or planned status that is in force, also without a device.
@@ -221,7 +226,8 @@ components:
           activity: {$ref: "#/components/schemas/PublishedActivity", description: The default is the activity with the name of the availability.}
           duration: {type: string, description: "ISO 8601, such as PT30M. For app, preferred, note, call and location."}
           idleMs: {<<: *long, description: For client and app. The time since the device was last used.}
-          note: {type: string, description: For note and leave. Up to 280 characters. An empty text removes the note.}
+          note: {type: string, description: For note and leave. Up to 280 characters. An empty text without data removes the note.}
+          data: {description: "For note. The app's own JSON value of at most 256 bytes, such as an emoji."}
           pinned: {type: boolean, description: For note.}
           showEnd: {type: boolean, description: For preferred. Viewers get the end as freeAt.}
           withoutDevice: {type: boolean, description: For preferred. The status needs no session.}
@@ -535,6 +541,7 @@ components:
         availability: {$ref: "#/components/schemas/Availability"}
         activity: {$ref: "#/components/schemas/Activity"}
         data: *roomData
+        note: {$ref: "#/components/schemas/Note", description: Present if the member's note has data. A room does not show its text.}
     Room:
       type: object
       required: [total, members, typing]

@@ -1,6 +1,6 @@
 // The picker's field for the user's note. Enter shares it, Shift+Enter begins a new line.
 
-import type { Source } from '../protocol.js';
+import type { Presence, Source } from '../protocol.js';
 import { h, part, write } from './dom.js';
 import type { Texts } from './texts.js';
 import { durations, lasting } from './time.js';
@@ -18,6 +18,7 @@ export class NoteField {
   #duration: HTMLSelectElement;
   #left = h('span', part('hint'));
   #end = new Option(); // the end of the published note
+  #published: Presence['note'];
   #draft = false; // the field has text that has not been published yet
 
   /** `publish` resolves to whether the node accepted the source. */
@@ -39,7 +40,9 @@ export class NoteField {
   }
 
   /** Shows the published note, unless the user is editing a draft. */
-  show(note: string): void {
+  show(published: Presence['note']): void {
+    this.#published = published;
+    const note = published?.content ?? '';
     if (this.#draft || this.#field.value === note) return;
     this.#field.value = note;
     this.#count();
@@ -84,7 +87,8 @@ export class NoteField {
   async #share(): Promise<void> {
     const { value } = this.#field;
     const note = value.trim();
-    const taken = await this.publish(note ? { source: 'note', note, ...this.#lasting() } : { source: 'note', clear: true });
+    const data = note === this.#published?.content ? this.#published.data : undefined; // an app's emoji belongs to its text
+    const taken = await this.publish(note ? { source: 'note', note, ...(data !== undefined && { data }), ...this.#lasting() } : { source: 'note', clear: true });
     if (taken && this.#field.value === value) this.#draft = false;
   }
 }

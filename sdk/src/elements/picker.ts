@@ -116,7 +116,7 @@ export class PresencePicker extends PresenceElement {
     this.#sign.replaceChildren(sign(presence));
     this.#shown = presence;
     this.#paintAutomatic();
-    this.#note.show((presence.lastKnown ?? presence).note?.content ?? '');
+    this.#note.show((presence.lastKnown ?? presence).note);
   }
 
   // Names the automatic status only while it is in effect. A chosen status hides what the automatic one would be.

@@ -35,6 +35,7 @@ var sources = map[string]source{
 			text = m.text(presence.MaxNoteRunes, presence.MaxNoteBytes, legalNote)
 		}
 		s := object{"note": text}
+		m.maybe(s, "data", object{"emoji": m.text(20, 40, legalNote)})
 		m.maybe(s, "pinned", m.often(5))
 		m.duration(s, time.Hour, presence.MaxPreferred)
 		return s, map[string]string{Note: text}

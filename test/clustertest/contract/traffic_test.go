@@ -68,7 +68,7 @@ func sources() []string {
 	entry := `{"kind":%q,"start":%q,"end":%q,"openEnd":false,"message":"Back on Monday"}`
 	return []string{
 		`"source":"app","key":"s","availability":"Busy","activity":"InACall","duration":"PT1H"`,
-		`"source":"note","note":"Lunch","pinned":true,"duration":"PT1H"`,
+		`"source":"note","note":"Lunch","data":{"emoji":"🍜"},"pinned":true,"duration":"PT1H"`,
 		`"source":"calendar","entries":[` + fmt.Sprintf(entry+","+entry, "outOfOffice", start, end, "focus", end, start) + `]`,
 		`"source":"keyedCalendar","key":"work","entries":[` + fmt.Sprintf(entry, "meeting", start, end) + `]`,
 		`"source":"location","key":"manual","locationType":"office","placeId":"hq","endsWithDay":true`,
@@ -151,6 +151,7 @@ func frames(c *client) {
 	s.do(`{"type":"watchGroup","id":9,"watch":"a","group":"*"}`)
 	s.do(`{"type":"unwatchGroup","id":10,"watch":"a"}`)
 	s.do(`{"type":"activity","id":11,"active":true}`)
+	c.call(200, "bob", "POST /v1/publish", `{"source":"note","data":1}`)
 	s.send(`{"type":"enterRoom","room":"a","size":5,"data":{"colour":"red"},"dataAgeMs":5,"typing":true,"listen":false,"grant":"` + c.token("bob") + `"}`)
 	for s.next("room")["typing"] == nil {
 	}

@@ -7,7 +7,8 @@ import { trouble } from '../ui/Notices.js';
 import { durationOf, EndingSelect, EndingTime, useEnding } from './Ending.js';
 import { LONGEST_NOTE } from './periods.js';
 
-export function NoteField({ note, expiry, onPublished }: { note: string; expiry?: string; onPublished(): void }) {
+/** `data` is what an app has put on the note, such as an emoji. It belongs to the text, so only a new end keeps it. */
+export function NoteField({ note, data, expiry, onPublished }: { note: string; data?: unknown; expiry?: string; onPublished(): void }) {
   const [ending, setEnding, send] = useEnding(expiry);
   // A draft that has been shared stays in the field until the node's copy has replaced the note that was there before.
   const [draft, setDraft] = useState<{ text: string; replaces?: string }>();
@@ -15,7 +16,8 @@ export function NoteField({ note, expiry, onPublished }: { note: string; expiry?
   if (draft && !pending && (draft.replaces !== note || draft.text.trim() === note)) setDraft(undefined);
   const text = draft?.text ?? note;
   const left = LONGEST_NOTE - [...text.trim()].length;
-  const publish = async (content: string) => send(content ? { source: 'note', note: content, ...durationOf(ending) } : { source: 'note', clear: true });
+  const publish = async (content: string) =>
+    send(content ? { source: 'note', note: content, data: content === note ? data : undefined, ...durationOf(ending) } : { source: 'note', clear: true });
   const field = useRef<HTMLTextAreaElement>(null);
   const share = (shared: string) => {
     field.current!.focus(); // the button that has the focus is about to disappear
@@ -39,7 +41,7 @@ export function NoteField({ note, expiry, onPublished }: { note: string; expiry?
       <EndingTime label={t('keepUntil')} ending={ending} onChange={(end) => (setEnding(end), text && setDraft({ text }))} />
       <textarea ref={field} id="note" dir="auto" placeholder={t('notePrompt')} aria-invalid={left < 0} value={text}
         onInput={(event) => setDraft({ text: event.currentTarget.value })} onKeyDown={onKeyDown} />
-      {(text || note) && (
+      {(text || note || data !== undefined) && (
         <div class="line">
           <span class={`grow small ${left < 0 ? 'over' : 'muted'}`} id="note-until">{pending ? t('charactersLeft', { n: left }) : expiry && t('shownUntil', { time: when(expiry) })}</span>
           <button class="quiet" onClick={() => share('')}>{t('clear')}</button>

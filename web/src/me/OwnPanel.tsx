@@ -78,7 +78,7 @@ export function OwnPanel({ onWhy }: { onWhy(): void }) {
       {withheld ? <p class="hint small" id="withheld">{t('agreeFirst')}</p> : (
         <>
           <StatusPicker own={own} onPublished={reload} />
-          <NoteField note={known?.note?.content ?? ''} expiry={own?.note?.expiry} onPublished={reload} />
+          <NoteField note={known?.note?.content ?? ''} data={known?.note?.data} expiry={own?.note?.expiry} onPublished={reload} />
           <WorkLocation presence={known} />
         </>
       )}
