@@ -2,6 +2,7 @@ package native
 
 import (
 	"sync/atomic"
+	"time"
 
 	"rollcall/messages"
 )
@@ -11,12 +12,16 @@ var errNoAcks = messages.ErrBadRequest.With(`no batch has been acknowledged, so 
 // stuckAfter is the number of unacknowledged batches at which a client that is not lazy gets no more.
 const stuckAfter = 4
 
+// ackPatience is how long those batches may wait, since a client on a slow network has not forgotten anything.
+const ackPatience = 5 * time.Second
+
 // ackWatch follows the acknowledgements of one connection.
 type ackWatch struct {
 	acked atomic.Uint64 // the highest sequence number; only the reader writes it
 
 	// Only the endpoint uses these fields.
 	sent    uint64 // the highest sequence number
+	sentAt  int64  // when that batch was first sent, in Unix ms
 	batches uint8  // how many different ones were sent, up to stuckAfter
 	told    bool
 }
@@ -31,13 +36,14 @@ func (w *ackWatch) note(seq uint64) bool {
 }
 
 // isForgotten is called for each batch. It reports true once, when a client that has never acknowledged is stuck.
-func (w *ackWatch) isForgotten(seq uint64) bool {
+func (w *ackWatch) isForgotten(seq uint64, now time.Time) bool {
 	if seq > w.sent {
 		w.sent = seq
+		w.sentAt = now.UnixMilli()
 		w.batches = min(w.batches+1, stuckAfter)
 		return false
 	}
-	if w.told || w.batches < stuckAfter || w.acked.Load() != 0 {
+	if w.told || w.batches < stuckAfter || w.acked.Load() != 0 || now.Sub(time.UnixMilli(w.sentAt)) < ackPatience {
 		return false
 	}
 	w.told = true

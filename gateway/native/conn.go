@@ -83,7 +83,7 @@ func (s *stream) SendBatch(seq uint64, updates []*endpoint.Update) {
 	}
 	s.meter.Add(usage.Deliveries, len(updates))
 	s.queue(func(b []byte) []byte { return s.codec.batch(b, seq, s.key.User.Tenant, updates) })
-	if s.acks.isForgotten(seq) {
+	if s.acks.isForgotten(seq, s.api.front.Now()) {
 		s.Answer(0, endpoint.Answer{Err: errNoAcks})
 	}
 }

@@ -319,7 +319,17 @@ func (s *stream) watch(f *frame, w order.Write) error {
 
 // changeList passes a frame's change to the endpoint. added is c.Add as the client wrote it.
 func (s *stream) changeList(f *frame, w order.Write, c endpoint.WatchChange, added []string) error {
+	before := s.names.current()
 	s.names.watch(s.lease.identity(), c, added)
+	if f.WatchList != nil {
+		// The client may keep its items by name, so it needs another item of a user whom it now calls otherwise.
+		if renamed := s.names.changedSince(before, c.Add); len(renamed) > 0 {
+			if err := s.link.Stamped(w).Watch(0, endpoint.WatchChange{Remove: renamed}); err != nil {
+				return err
+			}
+			w = w.Next()
+		}
+	}
 	s.remarks.add(f.ID, remarks{Unknown: s.unknownNames(f, added...), IDs: s.addressedUsers(f, added)})
 	return s.link.Stamped(w).Watch(f.ID, c)
 }

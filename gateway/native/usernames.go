@@ -151,6 +151,17 @@ func (n *userNames) inherit(id *auth.Identity, earlier map[presence.UserID]strin
 	n.names.Store(&names)
 }
 
+// changedSince returns those of the users who have got, lost or changed a name.
+func (n *userNames) changedSince(before map[presence.UserID]string, users []presence.UserID) (changed []presence.UserID) {
+	now := n.current()
+	for _, u := range users {
+		if now[u] != before[u] {
+			changed = append(changed, u)
+		}
+	}
+	return changed
+}
+
 func (n *userNames) current() map[presence.UserID]string {
 	if n == nil || n.names.Load() == nil {
 		return nil

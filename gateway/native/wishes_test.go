@@ -154,8 +154,9 @@ func TestAClientThatNeverAcknowledgesIsTold(t *testing.T) {
 	c := wish(t, n, "alice", message{}, 0, users...)
 	for began := time.Now(); time.Since(began) < maxWait; {
 		if m := c.next(); isError(m) {
-			if !strings.Contains(m.Message, `"type":"ack"`) {
-				t.Errorf("got %+v", m)
+			// The first batches are sent again after a second, which a correct client on a slow network may need.
+			if !strings.Contains(m.Message, `"type":"ack"`) || time.Since(began) < 4*time.Second {
+				t.Errorf("after %s, got %+v", time.Since(began), m)
 			}
 			return
 		}
@@ -163,12 +164,32 @@ func TestAClientThatNeverAcknowledgesIsTold(t *testing.T) {
 	t.Error("no error came")
 }
 
-func TestNamesOutlastAResume(t *testing.T) {
-	t.Parallel()
+// withAddress starts a node whose directory has bob@example.com.
+func withAddress(t *testing.T) (*inprocess.Node, presence.UserID) {
+	t.Helper()
 	n := inprocess.Start(t, inprocess.Options{})
 	bob := presence.UserID{Tenant: devissuer.HomeTenant, MRI: inprocess.MRI(t, "bob")}
 	_, err := n.Front.Directory.Apply(t.Context(), bob.Tenant, directory.Change{People: []directory.Person{{User: bob, Mail: "bob@example.com", Source: directory.CSV}}})
 	testkit.Must(t, err)
+	return n, bob
+}
+
+func TestAUserWhoIsCalledOtherwiseComesAgain(t *testing.T) {
+	t.Parallel()
+	n, bob := withAddress(t)
+	c := wish(t, n, "alice", message{}, 0, bob.MRI)
+	c.sees(bob.MRI, "Offline")
+	for _, step := range []struct{ text, name string }{{"bob@example.com", "bob@example.com"}, {bob.MRI, ""}} {
+		c.send(map[string]any{"type": "watch", "watchList": []string{step.text}})
+		if m := c.until("another item", func(m message) bool { return len(m.Items) > 0 }); m.Items[0].UserName != step.name {
+			t.Errorf("watched as %s, got %+v", step.text, m.Items)
+		}
+	}
+}
+
+func TestNamesOutlastAResume(t *testing.T) {
+	t.Parallel()
+	n, bob := withAddress(t)
 	first := connect(t, n, "alice", "e")
 	first.watch(1, "bob@example.com")
 	last := first.until("the first state", func(m message) bool { return len(m.Items) > 0 })

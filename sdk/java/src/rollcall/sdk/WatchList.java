@@ -1,6 +1,5 @@
 package rollcall.sdk;
 
-import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonPrimitive;
 import java.nio.charset.StandardCharsets;
@@ -23,7 +22,6 @@ import java.util.regex.Pattern;
 final class WatchList {
   private static final int MOST_USERS = 1000;
   private static final int MOST_BYTES = 47 << 10; // of a hello's 64 KiB, the token may take 17
-  private static final long FIRST_STATE_MS = 3_000;
   private static final Pattern GUID = Pattern.compile("(?i)([0-9a-f-]{36}/)?(8:orgid:)?[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}");
 
   private static final class State {
@@ -48,12 +46,9 @@ final class WatchList {
   private final Set<Watch> watches = new LinkedHashSet<>();
   private final Map<String, State> states = new HashMap<>(); // by the key of the user's id
   private final Map<String, String> ids = new HashMap<>(); // from the key of a name or address to that of the id
-  private final Set<String> givenUp = new HashSet<>(); // the keys of names that another request would not help
 
   private Set<String> wanted = new LinkedHashSet<>(); // as the app has written them
   private Set<String> sent = wanted;
-  private long checkNamesAt; // or 0
-  private boolean emptyFirst; // the node must forget the list, so that it sends all states again
   private boolean connected;
   private boolean listChanged;
   private boolean statesChanged;
@@ -93,7 +88,7 @@ final class WatchList {
 
   void greet(JsonObject hello) {
     collect();
-    errand.reset(emptyFirst);
+    errand.reset(false);
     describe(hello);
   }
 
@@ -107,7 +102,6 @@ final class WatchList {
     if (!idsOf(sent).containsAll(states.keySet()) || hasUnknownAddress()) {
       errand.request();
     }
-    checkNamesAt = context.loop.now() + FIRST_STATE_MS;
     setConnected(true);
   }
 
@@ -122,7 +116,6 @@ final class WatchList {
 
   void refuse(List<String> users) {
     for (String user : users) {
-      givenUp.add(keyOf(user));
       State state = states.get(idOf(keyOf(user)));
       if (state != null) {
         state.inStream = false;
@@ -145,41 +138,13 @@ final class WatchList {
 
   void send(Connection connection) {
     collect();
-    if (checkNamesAt != 0 && context.loop.reached(checkNamesAt)) {
-      checkNames();
-    }
     if (!errand.begin(connection.watchFrames)) {
       return;
     }
-    checkNamesAt = 0;
     JsonObject frame = Json.frame("watch");
     frame.addProperty("sentAt", context.time.micros());
-    if (emptyFirst) {
-      frame.add("watchList", new JsonArray());
-      connection.request(frame, this::emptied);
-    } else {
-      describe(frame);
-      connection.request(frame, this::finish);
-    }
-  }
-
-  /** Asks for all states again if a name has got none. The node sends nothing for a user who was already watched by id. */
-  private void checkNames() {
-    checkNamesAt = 0;
-    for (String user : sent) {
-      String key = keyOf(user);
-      if (key.startsWith("name:") && !ids.containsKey(key) && givenUp.add(key)) {
-        emptyFirst = true;
-        errand.request();
-      }
-    }
-  }
-
-  private void emptied(JsonObject answer, RollcallException refusal) {
-    if (errand.finish(refusal)) {
-      emptyFirst = false;
-      errand.request();
-    }
+    describe(frame);
+    connection.request(frame, this::finish);
   }
 
   void show() {
@@ -215,7 +180,6 @@ final class WatchList {
     }
     leaveOut("subscription_limit", "the list is full, so some users are not watched", Json.texts(answer, "refused"));
     forgetOthers();
-    checkNamesAt = context.loop.now() + FIRST_STATE_MS;
     statesChanged = true;
   }
 
@@ -229,7 +193,6 @@ final class WatchList {
       keys.add(keyOf(user));
     }
     ids.keySet().retainAll(keys);
-    givenUp.retainAll(keys);
   }
 
   /** Unites the users of all watches. It leaves out those who would make the node refuse the whole list. */
