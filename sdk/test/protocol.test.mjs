@@ -82,7 +82,7 @@ const sources = [
   { source: 'leave', key: 'ill', firstDay: hour(-24).slice(0, 10), lastDay: hour(24).slice(0, 10) },
   { source: 'location', key: 'manual', locationType: 'office', placeId: 'b1', duration: 'PT1H', endsWithDay: true },
   { source: 'leave', key: 'trip', start: hour(240), end: hour(264), note: 'Ask Bob' },
-  { source: 'note', note: 'back at 3', pinned: true, duration: 'PT1H' },
+  { source: 'note', note: 'back at 3', data: { emoji: '🌴' }, pinned: true, duration: 'PT1H' },
   { source: 'preferred', availability: 'Busy', activity: 'Busy', duration: 'PT1H', showEnd: true, withoutDevice: true },
 ];
 
@@ -91,7 +91,7 @@ async function play() {
   const wire = new Wire(node.url);
   await wire.opened;
   const token = await node.token('--user', 'alice');
-  wire.send({ type: 'hello', token: endingIn(token, -28, key.privateKey), endpoint: 'types', device: 'Web', session: 'gone', ack: 1, lazyAcks: true, unstoredList: true, movable: true, changeNotices: true });
+  wire.send({ type: 'hello', token: endingIn(token, -28, key.privateKey), endpoint: 'types', device: 'Web', session: 'gone', ack: 1, lazyAcks: true, unstoredList: true, movable: true, changeNotices: true, availability: 'Available', watchList: [] });
   const { time } = await wire.frame((f) => f.type === 'welcome');
   assert.equal((await wire.ask({ type: 'watch', add: [ids.carol], sentAt: time })).type, 'done');
   for (const source of sources) assert.equal((await wire.ask({ type: 'publish', ...source })).type, 'done', JSON.stringify(source));
@@ -102,6 +102,7 @@ async function play() {
   wire.send({ type: 'ping' });
   assert.deepEqual((await wire.ask({ type: 'watch', add: [ids.bob, 'no one'] })).users, ['no one']);
   await wire.ask({ type: 'activity', active: false, asleep: true });
+  assert.equal((await wire.ask({ type: 'activity', active: false, asleep: true, backgroundMs: -1 })).code, 'bad_request'); // a time would end the connection
   assert.equal((await wire.ask({ type: 'publish', source: 'note', note: 'x\u0007y' })).code, 'bad_note');
   while ((await wire.ask({ type: 'publish', source: 'note', note: 'quick', duration: 'PT1H' })).type !== 'done');
   for (let i = 0; i < 6; i++) wire.send({ type: 'publish', source: 'note', note: `${i}`, duration: 'PT1H' });

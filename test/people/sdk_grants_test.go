@@ -59,7 +59,7 @@ func TestGoSDKFollowsItsGrants(t *testing.T) {
 		}, want)
 	}
 	room.SetTyping(true)
-	shows("1 members, typing [{" + mri(2) + "  Busy Busy 7}]")
+	shows("1 members, typing [{" + mri(2) + "  Busy Busy 7 }]")
 
 	answer, _ := n.send(http.MethodPut, n.admin+"/admin/v1/revocations?issuedBefore=now&user="+home.String()+"/"+mri(2), "", "")
 	n.has(answer, "^200")
