@@ -258,7 +258,8 @@ func (r *restore) run() error {
 		r.progress("verifying files", 0, 0)
 		err = r.cfg.Verify()
 	}
-	return err
+	// An interruption counts until the restore takes effect, also if no step has noticed it.
+	return cmp.Or(err, r.ctx.Err())
 }
 
 // compareAndCheck compares the store with the files, and checks its digests meanwhile.

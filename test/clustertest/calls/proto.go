@@ -115,6 +115,10 @@ func set(m protoreflect.Message, f protoreflect.FieldDescriptor, said any) error
 		if n, err = number(f, v); err != nil {
 			return err
 		}
+	case map[string]any: // an app's data, which protobuf has as JSON text
+		text, err := json.Marshal(v)
+		m.Set(f, protoreflect.ValueOf(string(text)))
+		return err
 	default:
 		m.Set(f, protoreflect.ValueOf(v))
 		return nil
