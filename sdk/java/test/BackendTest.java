@@ -19,6 +19,7 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
@@ -229,6 +230,22 @@ public final class BackendTest extends Stage {
 
     backend.publish("later", PRESENT);
     new Reader(backend.feed(reader.checkpoint)).expect("later");
+  }
+
+  @Test
+  public void theFeedOutlastsTheCallTimeoutOfTheProgramsClient() throws Exception {
+    AtomicInteger requests = new AtomicInteger();
+    OkHttpClient.Builder http = new OkHttpClient.Builder().callTimeout(500, TimeUnit.MILLISECONDS);
+    http.addInterceptor(
+        chain -> {
+          requests.incrementAndGet();
+          return chain.proceed(chain.request());
+        });
+    Reader reader = new Reader(backendAt(NODE).http(http.build()).build().feed(Feed.START));
+    pause(1000);
+    backend.publish("alice", PRESENT);
+    reader.expect("alice");
+    assertEquals(1, requests.get());
   }
 
   /** Returns a backend whose first request is answered as that of a reader who has been away for days. */

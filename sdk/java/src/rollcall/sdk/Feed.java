@@ -115,7 +115,7 @@ public final class Feed implements Closeable {
     Response response;
     try {
       String position = after == null ? "" : "&after=" + URLEncoder.encode(after, "UTF-8");
-      call = nodes.http.newCall(attempt.request("/v1/changes?checkpoints=true&follow=true" + position, null).build());
+      call = nodes.endless.newCall(attempt.request("/v1/changes?checkpoints=true&follow=true" + position, null).build());
       if (isClosed()) {
         return null;
       }

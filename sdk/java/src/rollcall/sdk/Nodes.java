@@ -63,8 +63,9 @@ final class Nodes {
     }
   }
 
-  final OkHttpClient http;
+  final OkHttpClient endless;
 
+  private final OkHttpClient http;
   private final List<HttpUrl> servers;
   private final TokenSource source;
   private final String tenant; // or null
@@ -82,6 +83,8 @@ final class Nodes {
     this.tenant = tenant;
     // A node answers within 5 s, but may let a new feed wait for 8 s.
     http = Http.builder(own).connectTimeout(3, TimeUnit.SECONDS).readTimeout(10, TimeUnit.SECONDS).build();
+    // The program's own client may limit the time of a whole call, and a feed is one call without an end.
+    endless = http.newBuilder().callTimeout(0, TimeUnit.SECONDS).build();
   }
 
   private static boolean isOfThisNode(RollcallException error) {
