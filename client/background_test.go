@@ -237,6 +237,35 @@ func TestRequestsInTheBackground(t *testing.T) {
 	})
 }
 
+func TestARoomRestsInTheBackgroundAndComesBack(t *testing.T) {
+	withPhone(t, func(t *testing.T, p *phone) {
+		first := token("g", time.Now().Add(time.Minute))
+		var asked atomic.Int32
+		grant := func(context.Context) (string, error) {
+			if asked.Add(1) == 1 {
+				return first, nil
+			}
+			return "second", nil
+		}
+		r := p.peer.enter(p.Client, client.RoomOptions{Grant: grant}, "50 "+first)
+		p.peer.room(&messages.RoomView{Complete: true, Total: 2}, "ab")
+		shows(t, r, "ab/2")
+		p.pocket()
+		shows(t, r, "ab/2 stale")
+		if n := asked.Load(); n != 1 {
+			t.Errorf("the app was asked for %d grants, want none in the background", n-1)
+		}
+
+		p.Wake()
+		synctest.Wait()
+		p.accept(false)
+		p.peer.entering("50 second", nil)
+		p.peer.room(&messages.RoomView{Complete: true, Total: 2}, "bc")
+		shows(t, r, "bc/2")
+		p.saysNothing()
+	})
+}
+
 func TestASignOutBeforeTheAnswer(t *testing.T) {
 	withPhone(t, func(t *testing.T, p *phone) {
 		left := p.leave()

@@ -93,6 +93,39 @@ test('a tab that is frozen hands over; the last one tells the node, and is back 
   await context.close();
 });
 
+test('tabs are in the background only when none of them is in use, also after a change of the leader', async () => {
+  const context = await at.browser.newContext();
+  const tabs = [];
+  for (let i = 0; i < 3; i++) {
+    tabs.push(await open(context, 'carol'));
+    await connected(tabs[i]);
+  }
+  const [leader, pocketed, used] = tabs;
+  const carolIs = (availability) => until(async () => (await bob.read([ids.carol]))[0].availability === availability);
+  const rests = (tab) => until(() => tab.evaluate(() => client.state.status === 'background'));
+  await carolIs('Available');
+
+  for (const tab of [leader, pocketed]) await tab.evaluate(() => client.background(3_600_000));
+  await show('InACall');
+  await until(async () => (await last(used)) === 'InACall');
+  assert.equal(leader.sockets, 1, 'the connection has stayed');
+
+  await used.close();
+  await Promise.all([rests(leader), rests(pocketed), carolIs('Away')]);
+
+  await leader.close();
+  await until(() => pocketed.evaluate(async () => (await navigator.locks.query()).pending.length === 0));
+  await Promise.all([rests(pocketed), carolIs('Away')]);
+  await show('Presenting');
+
+  await pocketed.evaluate(() => client.wake());
+  await until(async () => (await last(pocketed)) === 'Presenting');
+  await carolIs('Available');
+  assert.deepEqual(tabs.flatMap(({ problems }) => problems), []);
+  await pocketed.evaluate(() => client.signOut());
+  await context.close();
+});
+
 test('tabs of two people have nothing to do with each other, and signing out ends all of one', async () => {
   const context = await at.browser.newContext();
   const [alice, again, carol] = [await open(context), await open(context), await open(context, 'carol')];
