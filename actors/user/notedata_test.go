@@ -21,7 +21,7 @@ func TestANoteIsShownWithoutItsDataBesideARolledBackNode(t *testing.T) {
 		}{{topology.NoteDataProtocol - 1, ""}, {topology.NoteDataProtocol, "1"}} {
 			nodes[1].Self.Protocol = step.protocol
 			n.Members("n1", "n2")
-			nodes[0].MustPublish(u, nodes[0].Busy())
+			Wait(time.Second)
 			if got := nodes[0].MustRead(Bob, u).State.Note; got.Content != "away" || got.Data != step.want {
 				t.Errorf("beside the protocol %d the note is %+v", step.protocol, got)
 			}

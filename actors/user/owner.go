@@ -14,6 +14,7 @@ import (
 	"rollcall/actors/write"
 	"rollcall/cluster"
 	"rollcall/cluster/mailbox"
+	"rollcall/cluster/topology"
 	"rollcall/messages"
 	"rollcall/persistence/users"
 	"rollcall/presence"
@@ -61,6 +62,8 @@ type Owner struct {
 	followers followers
 	grace     grace
 	joins     atomic.Uint32 // how often members have joined
+
+	hidesNoteData atomic.Bool // a member would drop the data of notes
 }
 
 // NewOwner returns an Owner and registers its handlers with the node.
@@ -174,6 +177,11 @@ func (o *Owner) MembersChanged(c cluster.Change) {
 	if slices.ContainsFunc(c.New, func(id string) bool { return id != o.Node.ID }) {
 		o.StartGrace(owned) // the new members may have newer data, especially after a partition
 		o.joins.Add(1)
+	}
+	hides := !c.Table.AllSpeak(topology.NoteDataProtocol)
+	if o.hidesNoteData.Swap(hides) != hides {
+		// A rollback has begun or an upgrade has ended. A user who publishes nothing would keep the state from before.
+		o.tell(mailbox.Audience{}, tick{})
 	}
 }
 
