@@ -5,8 +5,10 @@ import (
 	"time"
 
 	"rollcall/actors/env"
+	"rollcall/actors/online"
 	"rollcall/cluster/mailbox"
 	"rollcall/cluster/order"
+	"rollcall/messages"
 	"rollcall/persistence/table/revocation"
 	"rollcall/presence"
 )
@@ -35,9 +37,17 @@ func (u *user) endLockedOutDevices(now time.Time) {
 			continue
 		}
 		r.mailbox.Mark(backgroundMark)
-		if r.gone || cutoffOf(r.env, r.id).Ends(e.Stamp.Version.Millis()) {
-			ended = append(ended, presence.Element{Key: e.Key, Stamp: order.Successor(e.Stamp), Expires: e.Expires})
+		cause := online.Revoked
+		if r.gone {
+			cause = online.Deactivated
+		} else if !cutoffOf(r.env, r.id).Ends(e.Stamp.Version.Millis()) {
+			continue
 		}
+		tombstone := presence.Element{Key: e.Key, Stamp: order.Successor(e.Stamp), Expires: e.Expires}
+		_, endpoint := e.Key.Split()
+		why := &messages.Ending{Endpoint: endpoint, Cause: uint32(cause), At: now.UnixMilli()}
+		u.sessions.noteEnd(endedSession{key: e.Key, stamp: tombstone.Stamp, ending: why})
+		ended = append(ended, tombstone)
 	}
 	u.commitDerived(ended, now)
 }

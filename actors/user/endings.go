@@ -15,6 +15,7 @@ import (
 type endedSession struct {
 	presence.Session
 	key    presence.Key
+	stamp  presence.Stamp   // of its tombstone
 	ending *messages.Ending // nil if the cause is unknown
 }
 
@@ -25,13 +26,17 @@ func (s *sessions) judge(k presence.Key, asked online.Asked, now time.Time) []pr
 	if effects.Store == online.StoreNothing {
 		return nil
 	}
+	s.noteEnd(endedSession{one.Device, k, next.Stamp(), s.ending(one, now)})
+	return []presence.Element{next.Element()}
+}
+
+func (s *sessions) noteEnd(end endedSession) {
 	if s.ended == nil {
 		s.ended = &[]endedSession{}
 	}
-	others := slices.DeleteFunc(*s.ended, func(x endedSession) bool { return x.key == k })
+	others := slices.DeleteFunc(*s.ended, func(x endedSession) bool { return x.key == end.key })
 	kept := others[max(len(others)+1-maxDevices, 0):]
-	*s.ended = append(kept, endedSession{one.Device, k, s.ending(one, now)})
-	return []presence.Element{next.Element()}
+	*s.ended = append(kept, end)
 }
 
 func (s *sessions) lastEnded(k presence.Key) (last endedSession) {
@@ -53,8 +58,9 @@ func (s *sessions) lastUsed(k presence.Key, v presence.Session) int64 {
 
 // ending returns why the device of a session or tombstone is absent, or nil.
 func (s *sessions) ending(one online.Session, now time.Time) *messages.Ending {
-	if one.State == online.Ended {
-		return s.lastEnded(one.Key).ending
+	// The tombstone that a lock-out leaves of a device in the background has the form of a sign-out.
+	if last := s.lastEnded(one.Key); one.State == online.Ended || one.State == online.SignedOut && one.Stamp() == last.stamp {
+		return last.ending
 	}
 	word, f := one.Statement(), s.factsOf(one, now)
 	cause, at := uint32(word.Cause), time.UnixMicro(word.At).UnixMilli()

@@ -72,10 +72,20 @@ func (b *builder) lostCause(session presence.Element, is *snapshot, n int, unexp
 	return cause{kind: "lost", text: sourceName(session) + " goes offline " + d.text(), ending: d.cause}
 }
 
+// lockedOut reports whether e is what a lock-out has left of a device in the background, which looks like a sign-out.
+// is is the snapshot after the first n history entries.
+func (b *builder) lockedOut(e presence.Element, is *snapshot, n int) bool {
+	if e.Value != nil || sourceKind(e.Key) != "device" {
+		return false
+	}
+	cause := b.deviceEnd(e.Key, is, n).cause
+	return cause == online.Revoked || cause == online.Deactivated
+}
+
 // endText says how a source has ended by the requested time.
 func (b *builder) endText(e presence.Element) (string, online.Cause) {
 	switch s, _ := e.Value.(presence.Session); {
-	case s.Leased || e.Value == nil && leaseEnded(e):
+	case s.Leased, e.Value == nil && leaseEnded(e), b.lockedOut(e, b.moment, b.before):
 		if d := b.deviceEnd(e.Key, b.moment, b.before); d.cause != online.UnknownCause {
 			return "went offline " + d.text(), d.cause
 		}

@@ -104,7 +104,7 @@ func (b *builder) causeOf(e presence.Element, was *snapshot, i int) cause {
 	before, _ := old.Value.(presence.Session)
 	s, isSession := e.Value.(presence.Session)
 	switch {
-	case e.Value == nil && leaseEnded(e):
+	case e.Value == nil && leaseEnded(e), b.lockedOut(e, is, i):
 		return b.lostCause(old, is, i, func(node string) string { return "loses its connection" + toNode(node) + " and does not come back" })
 	case e.Value == nil && sourceKind(e.Key) == "device":
 		return cause{kind: "publish", text: sourceName(old) + " signs out"}

@@ -74,6 +74,32 @@ func TestTheBackgroundStaysEndedAfterALockOut(t *testing.T) {
 	}
 }
 
+func TestAnExplanationTellsALockOutInTheBackgroundFromASignOut(t *testing.T) {
+	t.Parallel()
+	for name, cause := range map[string]string{"a revocation": "its token or API key was revoked", "a deactivation": "the person was deactivated"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, alice := inprocess.Start(t, inprocess.Options{}), inprocess.MRI(t, "alice")
+			offline := func() bool { return availabilityOf(t, n, alice) == presence.Offline }
+			explains := func(parts ...string) {
+				t.Helper()
+				for _, part := range parts {
+					testkit.AwaitText(t, func() string { return call(t, http.MethodGet, n.URL+"/v1/explain", n.User(t, "alice"), "").body }, part)
+				}
+			}
+			pocket(t, n, "phone", time.Hour)
+			lockOuts[name](t, n, true)
+			testkit.Eventually(t, "she is locked out", offline)
+			lockOuts[name](t, n, false)
+			explains("went offline after "+cause, "goes offline after "+cause)
+
+			pocket(t, n, "phone", time.Hour)
+			connect(t, n, "alice", "phone").send(map[string]any{"type": "bye"})
+			explains("signed out", "signs out")
+		})
+	}
+}
+
 func TestOnlyTheNewestDevicesInTheBackgroundAreKept(t *testing.T) {
 	t.Parallel()
 	for others, want := range map[int]presence.Availability{presence.MaxKept - 1: presence.Away, presence.MaxKept: presence.Offline} {
