@@ -13,6 +13,7 @@ package spread
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -74,6 +75,11 @@ func (r *Rule) Next(l Look) int {
 		// What the gateway has learnt was about other gateways, and a restart may still be going on.
 		*r = Rule{members: l.Members}
 	}
+	tried := r.sent > 0 && l.Now.Sub(r.triedAt) >= ReturnTime
+	if tried && r.returned > 0 {
+		// A balancer has shared out the trial, so a gateway that is still empty is not behind it.
+		l.Others = slices.DeleteFunc(slices.Clone(l.Others), func(clients int) bool { return clients == 0 })
+	}
 	total := l.Own
 	for _, clients := range l.Others {
 		total += clients
@@ -102,7 +108,7 @@ func (r *Rule) Next(l Look) int {
 	case r.sent == 0:
 		r.triedAt = l.Now
 		wave = trialWave
-	case l.Now.Sub(r.triedAt) < ReturnTime:
+	case !tried:
 		// Clients of the trial may still be waiting at an address that does not answer.
 		return 0
 	}

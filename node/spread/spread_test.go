@@ -157,3 +157,11 @@ func TestClientsOfAWaveBeforeARestartDoNotCount(t *testing.T) {
 		t.Errorf("%d were sent, want %d", sent, trialWave)
 	}
 }
+
+func TestGatewaysThatGetNoClientsCostOneTrial(t *testing.T) {
+	firstThree := func(p *pool, _ int) int { return p.dice.IntN(3) }
+	p := newPool(firstThree, 400, 400, 400, 0, 0, 0)
+	if sent := p.run(24 * time.Hour); sent != 3*trialWave {
+		t.Errorf("%d were sent, want %d", sent, 3*trialWave)
+	}
+}
