@@ -23,9 +23,9 @@ func (o *Owner) EndRevoked() {
 	o.Node.Broadcast(users, tick{})
 }
 
-// cutoffOf returns from when on a user's sessions in the background are valid. Like a subscription, one outlasts its token.
+// cutoffOf returns from when on a user's sessions in the background are valid.
 func cutoffOf(e *env.Env, u presence.UserID) revocation.Cutoff {
-	return e.Revocations.ValidFrom(revocation.Subscription, revocation.Subject{User: u})
+	return e.Revocations.ValidFrom(revocation.Background, revocation.Subject{User: u})
 }
 
 // endLockedOutDevices ends the sessions in the background of a user who has been deactivated or locked out since they began.

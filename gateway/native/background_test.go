@@ -91,7 +91,11 @@ func TestWhatEndsTheBackground(t *testing.T) {
 			connect(t, n, "alice", "phone").do(1, map[string]any{"type": "bye"})
 		}, "Offline"},
 		"a revocation": {asApplication("/revoke"), "Offline"},
-		"a withdrawal": {asApplication("/withdraw"), "Offline"},
+		"no withdrawal": {func(t *testing.T, n *inprocess.Node) {
+			asApplication("/withdraw")(t, n)
+			// A chosen status shows only beside a device.
+			call(t, http.MethodPost, n.URL+"/v1/publish", n.App(t), `{"source":"preferred","availability":"Busy","user":"`+inprocess.MRI(t, "alice")+`"}`)
+		}, "Busy"},
 		"an erasure": {func(t *testing.T, n *inprocess.Node) {
 			_, err := n.Front.Actors.Erase(t.Context(), presence.UserID{Tenant: devissuer.HomeTenant, MRI: inprocess.MRI(t, "alice")})
 			testkit.Must(t, err)
@@ -104,5 +108,27 @@ func TestWhatEndsTheBackground(t *testing.T) {
 			tt.do(t, n)
 			watcher.sees(alice, tt.want)
 		})
+	}
+}
+
+func TestTheLastFrameIsNotRefusedForItsRate(t *testing.T) {
+	t.Parallel()
+	for want, last := range map[string]map[string]any{
+		"Away":    {"type": "activity", "asleep": true, "backgroundMs": 60_000},
+		"Offline": {"type": "bye"},
+	} {
+		n := startClocked(t, front.Limits{})
+		alice := inprocess.MRI(t, "alice")
+		watcher := connect(t, n.Node, "bob", "e")
+		watcher.watch(1, alice)
+		phone := wish(t, n.Node, "alice", message{}, 0)
+		watcher.sees(alice, "Available")
+		n.stop()
+		for refused := false; !refused; {
+			phone.send(map[string]any{"type": "ping"})
+			refused = isError(phone.next())
+		}
+		phone.send(last)
+		watcher.sees(alice, want)
 	}
 }

@@ -44,6 +44,7 @@ type frameLimits struct {
 	overRate     violations
 	activities   limit.Bucket
 	activeAt     time.Time // when the last report of activity was passed on; zero if another frame may have undone it
+	parted       bool      // a frame that should end the connection has been let through
 }
 
 // violations holds the times at which a client broke a rule during the last minute, oldest first.

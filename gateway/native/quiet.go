@@ -26,6 +26,10 @@ func (s *stream) admit(f *frame, now time.Time) error {
 	case f.Type == typeAck && acknowledgesMore:
 		// There are no more of these than the node has sent batches.
 		return nil
+	case (f.Type == typeBye || f.Type == typeActivity && f.BackgroundMS != 0) && !s.limits.parted:
+		// The app is about to stop, and cannot repeat its last frame.
+		s.limits.parted = true
+		return nil
 	}
 	return s.limits.admit(f.Type, now)
 }

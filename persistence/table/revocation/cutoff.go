@@ -17,6 +17,9 @@ const (
 	// Subscription is a webhook subscription. Its time is that of its creation or last renewal. It ends if a token that is
 	// now refused may have made it, and with the suspension or erasure of its tenant.
 	Subscription
+	// Background is the session of a device in the background. Its time is that of its beginning. It ends like a Subscription,
+	// but outlasts a withdrawal, since it shows its device nothing.
+	Background
 	// Session is a session of the page. Its time is Began. Lockouts and erasures end it.
 	Session
 )
@@ -72,7 +75,7 @@ func (v *Revocations) ValidFrom(kind Credential, s Subject) Cutoff {
 			v.apply(&c, kind, r)
 		}
 		// A withdrawal spares the user's API keys, which carry no grant and are not renewed.
-		if !messages.IsAPIKeyID(s.Application) {
+		if kind != Background && !messages.IsAPIKeyID(s.Application) {
 			c.endBefore(v.withdrawnBefore(u), nil)
 		}
 	}
@@ -80,7 +83,7 @@ func (v *Revocations) ValidFrom(kind Credential, s Subject) Cutoff {
 	switch kind {
 	case Token:
 		v.apply(&c, kind, v.get(tenant, "", application))
-	case Subscription:
+	case Subscription, Background:
 		v.apply(&c, kind, v.get(tenant, "", application))
 		v.apply(&c, kind, v.Suspension(tenant))
 		// This node may have missed the suspension of an erased tenant that has been resumed since.
@@ -98,7 +101,7 @@ func (v *Revocations) apply(c *Cutoff, kind Credential, r *messages.Revocation) 
 	case r == nil || !r.InForce(v.now()):
 	case r.IssuedBefore == 0:
 		c.endBefore(never, r)
-	case kind == Subscription:
+	case kind != Token:
 		// The earlier tokens have worked until the revocation came into force.
 		c.endThrough(max(r.From, r.Made().UnixMilli()), r)
 	default:
