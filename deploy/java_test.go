@@ -74,7 +74,7 @@ func TestJavaAppRunsWithThePackagedSDK(t *testing.T) {
 	input, err := cmd.StdinPipe()
 	testkit.Must(t, err)
 	app, out := nodetest.Background(t, cmd)
-	for _, want := range []string{"bob is DoNotDisturb", `"availability":"DoNotDisturb"`, "in use: [carol]"} {
+	for _, want := range []string{"bob is DoNotDisturb", `"availability":"DoNotDisturb"`, "push to: [alice, carol]"} {
 		testkit.AwaitText(t, out.String, want)
 	}
 	testkit.Must(t, input.Close())

@@ -15,10 +15,7 @@ public class App {
     alice.showFriends(List.of("bob"));
     bob.doNotDisturb().get();
     List<String> all = List.of("alice", "bob", "carol");
-    while (server.whoNeedsAPush(all).contains("alice")) {
-      Thread.sleep(100);
-    }
-    System.out.println("in use: " + server.whoNeedsAPush(all));
+    System.out.println("push to: " + server.whoNeedsAPush(all));
 
     System.in.read(); // the test has seen what the watch and the feed print
     alice.onStop().get();

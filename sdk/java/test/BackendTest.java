@@ -112,16 +112,23 @@ public final class BackendTest extends Stage {
     Claims claims = Claims.application("push").withScope("Presence.Read.All Presence.Devices.Read.All");
     Backend push = Backend.builder(NODE).tokens(refused -> sign(claims)).build();
     arrive("at-desk", clientOf("at-desk", NODE).device(Device.DESKTOP)).publish(Source.status(Availability.OFFLINE)).get();
+    arrive("on-phone");
+    arrive("presenter").setState(Availability.DO_NOT_DISTURB, PresenceActivity.PRESENTING);
+    awaitSeen("presenter", Availability.DO_NOT_DISTURB);
     arrive("in-pocket").background(HOUR).get();
     backend.publish("asleep", Source.status(Availability.DO_NOT_DISTURB).withDuration(HOUR));
 
-    Map<String, Reach> users = push.readDevices(List.of("at-desk", "in-pocket", "asleep"));
+    Map<String, Reach> users = push.readDevices(List.of("at-desk", "on-phone", "presenter", "in-pocket", "asleep"));
     assertEquals(Availability.OFFLINE, users.get("at-desk").getPresence().getAvailability());
-    assertTrue(users.get("at-desk").isActiveWithin(HOUR));
-    assertFalse(users.get("at-desk").isActiveWithin(Duration.ZERO));
+    assertTrue(users.get("at-desk").isAtComputer(HOUR));
+    assertFalse(users.get("at-desk").isAtComputer(Duration.ZERO));
     assertEquals(Device.MOBILE, users.get("in-pocket").getDevices().get(0).getDevice());
-    assertFalse(users.get("in-pocket").isActiveWithin(HOUR));
+    assertFalse(users.get("in-pocket").isAtComputer(HOUR));
+    assertFalse(users.get("on-phone").isAtComputer(HOUR));
     assertNull(users.get("in-pocket").getChosen());
+    assertFalse(users.get("in-pocket").isDoNotDisturb());
+    assertTrue(users.get("presenter").isDoNotDisturb());
+    assertTrue(users.get("asleep").isDoNotDisturb());
     assertTrue(users.get("asleep").isKnown());
     assertEquals(Availability.DO_NOT_DISTURB, users.get("asleep").getChosen());
     assertNotNull(users.get("asleep").getChosenUntil());

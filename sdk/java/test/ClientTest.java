@@ -1,6 +1,7 @@
 import static org.junit.Assert.assertEquals;
 import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertNull;
+import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
 import com.google.gson.JsonPrimitive;
@@ -83,6 +84,7 @@ public final class ClientTest extends Stage {
     proxy.down();
     PresenceClient alice = closeLater(clientOf("alice", proxy.url()).connect());
     alice.setState(Availability.AVAILABLE);
+    assertThrows(IllegalArgumentException.class, () -> alice.setState(Availability.OFFLINE));
     List<CompletableFuture<Void>> writes = IntStream.range(0, 65).mapToObj(i -> alice.publish(Source.note("note " + i))).toList();
     refused("overloaded", writes.get(64));
     proxy.up();

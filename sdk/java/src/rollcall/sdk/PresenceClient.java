@@ -137,15 +137,22 @@ public final class PresenceClient implements Closeable {
   /** Sets the state of this device, which counts as a use. The node combines it with the user's other sources. */
   public void setState(@NotNull Availability availability) {
     synchronized (context.lock) {
-      session.device.set(Objects.requireNonNull(availability), null);
+      session.device.set(ofADevice(availability), null);
     }
   }
 
   /** Like {@link #setState(Availability)}, with an activity such as a call. The node refuses a pair that does not match. */
   public void setState(@NotNull Availability availability, @NotNull PresenceActivity activity) {
     synchronized (context.lock) {
-      session.device.set(Objects.requireNonNull(availability), activity);
+      session.device.set(ofADevice(availability), activity);
     }
+  }
+
+  private static Availability ofADevice(Availability availability) {
+    if (availability == Availability.OFFLINE || availability == Availability.UNKNOWN) {
+      throw new IllegalArgumentException("a device cannot be " + availability + ": publish Source.status, or sign out");
+    }
+    return Objects.requireNonNull(availability);
   }
 
   /** Reports input, without which the device fades to away. It may be called at each touch. */

@@ -47,12 +47,22 @@ public final class Reach extends Value {
     return Collections.unmodifiableList(devices);
   }
 
-  /** Reports whether a connected device has been used within this time. Clients may report their use 30 s late. */
-  public boolean isActiveWithin(@NotNull Duration time) {
+  /** Reports whether the user is not to be disturbed, by choice or by a call or the calendar, also without a device. */
+  public boolean isDoNotDisturb() {
+    Availability chosen = getChosen();
+    return isKnown() && (chosen != null ? chosen : getPresence().getAvailability()) == Availability.DO_NOT_DISTURB;
+  }
+
+  /**
+   * Reports whether the user has used a connected computer within this time. Clients may report their use 30 s late. Where last
+   * seen is off, a computer counts until it fades to idle.
+   */
+  public boolean isAtComputer(@NotNull Duration time) {
     Instant since = Instant.now().minus(time);
     for (DeviceUse device : getDevices()) {
       Instant used = device.getLastActive();
-      if (device.isConnected() && used != null && used.isAfter(since)) {
+      boolean inUse = used != null ? used.isAfter(since) : device.getAvailability() == Availability.AVAILABLE;
+      if (device.isConnected() && device.getDevice() != Device.MOBILE && inUse) {
         return true;
       }
     }
