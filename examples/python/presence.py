@@ -86,6 +86,11 @@ class Client:
         await self.stop({"type": "activity", "asleep": True, "backgroundMs": 1000 * seconds})
 
     async def sign_out(self) -> None:  # 10
+        if self.task.done():  # in the background, where the device would stay Away
+            async with websockets.connect(next(self.urls), open_timeout=3) as self.socket:
+                await self.send({"type": "hello", "endpoint": self.hello["endpoint"], "token": await self.token()})
+                await self.send({"type": "bye"})
+                await asyncio.wait_for(self.socket.wait_closed(), 5)
         await self.stop({"type": "bye"})
 
     async def stop(self, last: Frame) -> None:

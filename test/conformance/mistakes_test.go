@@ -60,6 +60,7 @@ var mistakes = []struct {
 	{"foreground", "the list follows the welcome", edit{"await self.send({**self.hello, \"token\": token, \"idleMs\": idle_ms})  # 1", "await self.send({**self.hello, 'token': token, 'watchList': []}); await self.receive(json.loads(await self.socket.recv())); await self.watch(self.hello['watchList'])"}, ruleHello},
 	{"sign-out", "no bye", edit{`self.stop({"type": "bye"})`, `self.stop({"type": "ping"})`}, ruleSignOut},
 	{"sign-out-offline", "it goes on reconnecting", noCancel, ruleSignOut},
+	{"sign-out-background", "it does not connect for the bye", edit{"if self.task.done():", "if False:"}, ruleSignOut},
 	{"quiet", "it is never quiet", boasts, ruleQuiet},
 	{"rooms", "it enters no room", boasts, ruleRooms},
 }

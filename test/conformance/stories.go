@@ -52,6 +52,7 @@ var stories = []story{
 	{name: "foreground", about: "back in the foreground, all is current after one round trip", tell: foreground, phone: true},
 	{name: "sign-out", about: "a sign-out ends the device at once", tell: signOut},
 	{name: "sign-out-offline", about: "a sign-out without a connection is final too", tell: signOutOffline},
+	{name: "sign-out-background", about: "a sign-out ends the time in the background", tell: signOutBackground, phone: true},
 	{name: "quiet", about: "changes wait while nobody looks, and come when somebody does", tell: quiet, needs: "quiet"},
 	{name: "rooms", about: "a room's members are shown, also at another node", tell: rooms, needs: "rooms"},
 }
@@ -479,6 +480,14 @@ func signOutOffline(s *stage) {
 	s.send(command{Do: "signOut"})
 	s.hold(time.Second, ruleStale, s.stale())
 	s.addresses[0].set(passing)
+	s.await(ruleSignOut, s.seenAs(offline))
+	s.stops(ruleSignOut)
+}
+
+func signOutBackground(s *stage) {
+	s.arrive()
+	s.goToBackground()
+	s.send(command{Do: "signOut"})
 	s.await(ruleSignOut, s.seenAs(offline))
 	s.stops(ruleSignOut)
 }
