@@ -142,7 +142,7 @@ func frames(c *client) {
 	c.call(200, "bob", "POST /v1/publish", `{"source":"client","endpoint":"tab","device":"Web","availability":"Busy","idleMs":5}`)
 	s.do(`{"type":"activity","id":3,"active":false,"asleep":true}`)
 	s.do(`{"type":"token","id":4,"token":"` + c.token("bob") + `"}`)
-	s.send(`{"type":"ping","seq":` + seq + `}`)
+	s.send(`{"type":"ping","seq":` + seq + `,"quiet":true}`)
 	s.next("pong")
 	s, _ = c.connect(c.token("bob"), "tab", fmt.Sprintf(`,"session":%q,"ack":%s`, welcome["session"], seq))
 	s.do(`{"type":"unwatch","id":5,"sentAt":` + c.now() + `,"users":["` + alice + `"]}`)
