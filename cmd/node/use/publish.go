@@ -26,7 +26,7 @@ type Publish struct {
 	Availability  string   `help:"Available, Busy, DoNotDisturb, BeRightBack, Away or Offline."`
 	Activity      string   `help:"Activity, such as InACall. Optional if the availability has a default activity."`
 	Note          string   `help:"Status note, up to 280 characters. An empty one clears the note."`
-	NoteData      string   `name:"note-data" placeholder:"JSON" help:"The app's own data on the note, as '{\"emoji\":\"🌴\"}'. Up to 256 bytes. It needs no --note."`
+	NoteData      string   `name:"note-data" placeholder:"JSON" help:"The app's own data on the note, as '{\"emoji\":\":palm:\"}'. Up to 256 bytes. It needs no --note."`
 	Pinned        bool     `help:"Show the note to those who write to the user."`
 	Duration      string   `help:"How long, as 30m or PT30M. Default: 1h for a state, for ever for a note, the working day for a location."`
 	Source        string   `enum:"auto,client,app,preferred,note,calendar,location,leave" default:"auto" help:"Source of the state: client (while this runs), app, preferred (shows while signed in somewhere), note, calendar, location, leave. auto: whichever sources show the state without a sign-in."`
@@ -271,7 +271,7 @@ func (p *Publish) parse() (s publication, err error) {
 	case p.Source == "note" && !p.hasNote() && !p.emptyNote:
 		err = errors.New("--source note needs --note, or --clear")
 	case p.NoteData != "" && !json.Valid([]byte(p.NoteData)):
-		err = fmt.Errorf(`--note-data %s: use a JSON value in single quotation marks, as '{"emoji":"🌴"}'`, p.NoteData)
+		err = fmt.Errorf(`--note-data %s: use a JSON value in single quotation marks, as '{"emoji":":palm:"}'`, p.NoteData)
 	}
 	return s, err
 }

@@ -16,7 +16,7 @@ export async function publishAndRead(baseUrl: string): Promise<Outcome> {
   };
   const [asAlice, asBob] = await Promise.all([signIn('alice'), signIn('bob')]);
 
-  const { time } = await api.getTime({ baseUrl });
+  const { time } = await api.getTime({}, { baseUrl });
   await api.publish({ rollcallSentAt: time, publishRequest: { source: 'note', note: 'Back at 3' } }, asAlice);
   const session: api.PublishRequest = { source: 'app', key: 'slides', availability: 'DoNotDisturb', activity: 'Presenting' };
   const { version } = await api.publish({ publishRequest: session }, asAlice);
