@@ -44,6 +44,8 @@ type publisher struct {
 	waiting      bool   // another publish, in the field next, waits for the response to inFlight
 	next         Publish
 	visible      visibleState
+	intent       intent
+	owed         uint64 // the required version at the end of the load
 }
 
 // answeredPublish records a publish that a node has acknowledged.
@@ -108,14 +110,19 @@ func (l *Ledger) Answered(user int32, version uint64) (was Publish, next *Publis
 		return was, nil, false
 	}
 	was = u.inFlight
-	if version > u.answered() {
-		u.keep(answeredPublish{version, was.Due.Sub(l.base)})
-	}
-	if version > u.newest {
-		u.visible.observe(version, StateOf([]byte(was.State.Availability()), []byte(was.State.Activity())))
-		u.newest = version
-	}
+	u.store(answeredPublish{version, was.Due.Sub(l.base)}, u.intent.with(was.State))
 	return was, u.advance(), true
+}
+
+// store records an answer, whose version should show the given state. u.mu must be held.
+func (u *publisher) store(p answeredPublish, s State) {
+	if p.version > u.answered() {
+		u.keep(p)
+	}
+	if p.version > u.newest {
+		u.visible.observe(p.version, s)
+		u.newest = p.version
+	}
 }
 
 // Postpone moves the due times of the user's pending publishes forward to now. Use it when the user could not send
@@ -271,14 +278,6 @@ func Later(a, b time.Time) time.Time {
 		return a
 	}
 	return b
-}
-
-// Stored returns the version of the user's latest answered publish, or 0.
-func (l *Ledger) Stored(user int32) uint64 {
-	u := &l.users[user]
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.answered()
 }
 
 // Unanswered returns the due times of all publishes without a response, including those merged into a later one.

@@ -238,11 +238,35 @@ func TestShowsNewestNeedsTheLastAnswerAndTheState(t *testing.T) {
 	l.Observe(0, 31, away)
 	l.Observe(0, 32, busy)
 	l.Note(0, 32)
-	if !l.ShowsNewest(0, 20, busy) || l.ShowsNewest(0, 10, busy) || l.ShowsNewest(0, 31, away) {
+	behind := func(version uint64, s State) bool {
+		l.EndLoad()
+		truth := l.Truth(0)
+		return truth.Behind(version, s)
+	}
+	if behind(20, busy) || !behind(10, busy) || !behind(31, away) {
 		t.Error("only the watcher with the answered version and the newest state is up to date")
 	}
-	if l.Note(0, 40); l.ShowsNewest(0, 20, busy) {
+	if l.Note(0, 40); !behind(20, busy) {
 		t.Error("the state of the newest version is unknown")
+	}
+}
+
+func TestOnlyAnsweredPublishesAreOwedAfterTheLoad(t *testing.T) {
+	t.Parallel()
+	l := NewLedger(1, t0)
+	busy := StateOf("Busy", "Busy")
+	l.Begin(0, due(0, scenario.Busy))
+	l.Answered(0, 20)
+	l.EndLoad()
+	l.Observe(0, 30, offline)
+	l.Note(0, 30)
+	if truth := l.Truth(0); truth.Behind(20, busy) || !truth.Behind(10, offline) {
+		t.Errorf("the end of a session after the load is owed, or the publish before it is not: %+v", truth)
+	}
+	l.Begin(0, due(0, scenario.Away))
+	l.Answered(0, 40)
+	if truth := l.Truth(0); !truth.Behind(30, offline) {
+		t.Errorf("a publish after the load is not owed: %+v", truth)
 	}
 }
 
@@ -255,7 +279,7 @@ func TestAVersionWithoutAVisibleChangeIsNotRequired(t *testing.T) {
 	}
 	upToDate := func(lacking, current uint64) {
 		t.Helper()
-		if got := l.Required(0); got <= lacking || got > current {
+		if got := l.users[0].required(); got <= lacking || got > current {
 			t.Errorf("version %d is required, want one above %d and at most %d", got, lacking, current)
 		}
 	}

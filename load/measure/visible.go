@@ -1,20 +1,53 @@
 package measure
 
-import "time"
+import (
+	"sync"
+	"time"
 
-// State is a hash of the availability and activity that a watcher sees. It is never 0.
-type State uint16
+	"rollcall/presence"
+)
 
-// StateOf hashes an availability and an activity with FNV-1a.
-func StateOf(availability, activity []byte) State {
-	h := uint32(2166136261)
-	for _, word := range [...][]byte{availability, activity} {
-		for _, b := range word {
-			h = (h ^ uint32(b)) * 16777619
+// State is the availability and activity that a watcher sees.
+type State struct {
+	Availability presence.Availability
+	Activity     presence.Activity
+}
+
+// StateOf parses a state as the nodes spell it. An unknown word gives PresenceUnknown, which no user publishes.
+func StateOf[Text string | []byte](availability, activity Text) (s State) {
+	for a := range presence.Offline + 1 {
+		if string(availability) == a.String() {
+			s.Availability = a
+			break
 		}
 	}
-	return State(h>>16^h) | 1
+	for _, a := range activities {
+		if string(activity) == a.String() {
+			s.Activity = a
+			break
+		}
+	}
+	return s
 }
+
+var activities = presence.Activities()
+
+// String returns the state in the form Busy/InACall. It allocates nothing, since a large test may ask millions of times.
+func (s State) String() string {
+	if s.Availability > presence.Offline || int(s.Activity) >= len(activities) {
+		return "an unknown state"
+	}
+	return stateNames()[s.Availability][s.Activity]
+}
+
+var stateNames = sync.OnceValue(func() (names [presence.Offline + 1][]string) {
+	for availability := range presence.Offline + 1 {
+		for _, activity := range activities {
+			names[availability] = append(names[availability], availability.String()+"/"+activity.String())
+		}
+	}
+	return names
+})
 
 // visibleState tracks which versions of a user show the same state as the highest one.
 type visibleState struct {
@@ -44,26 +77,8 @@ func (l *Ledger) Observe(user int32, version uint64, s State) {
 	u.visible.observe(version, s)
 }
 
-// Required returns the lowest version of the user that a watcher needs to be up to date. It is below Newest if the
-// later versions show the same availability and activity.
-func (l *Ledger) Required(user int32) uint64 {
-	u := &l.users[user]
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.required()
-}
-
-// ShowsNewest reports whether a watcher with the given version and state has the user's last answered publish and shows
-// the newest state. Such a watcher lacks nothing even below Required: after a fault, a gateway may send one other watcher
-// an old state and then the current one, both under raised versions.
-func (l *Ledger) ShowsNewest(user int32, version uint64, s State) bool {
-	u := &l.users[user]
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return version >= u.answered() && u.visible.version >= u.newest && s == u.visible.state
-}
-
-// required is Required with u.mu held.
+// required returns the lowest version of the user that a watcher needs to be up to date. It is below the newest if the later
+// versions show the same availability and activity. u.mu must be held.
 func (u *publisher) required() uint64 {
 	if u.visible.version < u.newest {
 		return u.newest

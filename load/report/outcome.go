@@ -34,8 +34,9 @@ type Outcome struct {
 	Part        *Part                        `json:"part,omitempty"`
 	Latencies   map[string]measure.Quantiles `json:"latencies"`
 	Bars        map[string][]measure.Bar     `json:"bars"`
-	Codes       map[string]int64             `json:"codes,omitempty"` // counts of error and close codes
-	Notes       []string                     `json:"notes,omitempty"` // caveats for the reader
+	Codes       map[string]int64             `json:"codes,omitempty"`  // counts of error and close codes
+	Notes       []string                     `json:"notes,omitempty"`  // caveats for the reader
+	Losses      []Loss                       `json:"losses,omitempty"` // the oldest of those that the metric lost counts
 	Faults      []Fault                      `json:"faults,omitempty"`
 	Members     []Member                     `json:"members,omitempty"` // in the order of their admin listeners
 	Trends      []Trend                      `json:"trends,omitempty"`

@@ -1,7 +1,6 @@
 package report
 
 import (
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -92,8 +91,6 @@ type Part struct {
 	StartAt    time.Time          `json:"startAt"`
 	Duration   time.Duration      `json:"duration"`
 	Histograms measure.Histograms `json:"histograms"`
-	Stored     []byte             `json:"stored"` // varint pairs: each of this part's users and its latest answered version
-	Seen       []byte             `json:"seen"`   // varint triples: another part's user, a version, and how many devices ended with it
-
-	Views json.RawMessage `json:"views,omitempty"` // what pages and members of rooms ended with
+	Views      bool               `json:"hasViews,omitempty"` // the test has pages or rooms
+	Ending     []byte             `json:"ending"`             // what its people and their devices have ended with, in a form of package run
 }

@@ -15,6 +15,7 @@ import (
 type backend struct {
 	mu   sync.Mutex
 	view *Backend
+	node string // the URL of its last attempt
 }
 
 // followAgain is the time after which a backend replaces a stream that has ended.
@@ -32,6 +33,7 @@ func (r *Run) startBackends() error {
 		return errNoBackends
 	}
 	for i, view := range r.crowd.Backends() {
+		view.Reset(time.Now())
 		b := &backend{view: view}
 		r.backends = append(r.backends, b)
 		r.wg.Go(func() {
@@ -46,6 +48,9 @@ func (r *Run) startBackends() error {
 
 // follow reads one stream to its end.
 func (b *backend) follow(ctx context.Context, from socket.Target, issuer *identity.Issuer) error {
+	b.mu.Lock()
+	b.node = from.URL
+	b.mu.Unlock()
 	token, err := issuer.Reader(b.view.Tenant)
 	if err != nil {
 		return err
@@ -65,21 +70,18 @@ func (b *backend) follow(ctx context.Context, from socket.Target, issuer *identi
 			err = b.view.Apply(line)
 		}
 		if err != nil {
-			b.view.Reset()
+			b.view.Reset(time.Now())
 		}
 		b.mu.Unlock()
 	}
 	return errors.Join(err, stream.Close())
 }
 
-// wrongBackends counts the backends whose view differs from the truth.
-func (r *Run) wrongBackends() (n int) {
-	for _, b := range r.backends {
-		b.mu.Lock()
-		if !b.view.Right() {
-			n++
-		}
-		b.mu.Unlock()
+// findLost adds one loss if the backend's view differs from the truth.
+func (b *backend) findLost(l *losses, all truths) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if f, wrong := b.view.Flaw(all); wrong {
+		l.add(viewer{Device: "The follower of rooms", Tenant: b.view.Tenant, Node: b.node}, f, 1)
 	}
-	return n
 }

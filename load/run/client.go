@@ -67,10 +67,9 @@ type client struct {
 	timer wheel.Timer // schedules the next connection attempt or, while connected, the next acknowledgement
 
 	// The devices that watch this user read these fields without holding mu.
-	bystanderFrom atomic.Int64                    // the moment from which publishes count for measure.Bystanders; 0 if not a bystander
-	onlineVersion atomic.Uint64                   // showing this user as Offline in a later version is an error; 0 if the user may be offline
-	sent          atomic.Pointer[measure.Publish] // the last publish that was sent; kept only if there are pages or rooms
-	shownOffline  atomic.Bool                     // this user was already counted in measure.FalseOffline
+	bystanderFrom atomic.Int64  // the moment from which publishes count for measure.Bystanders; 0 if not a bystander
+	onlineVersion atomic.Uint64 // showing this user as Offline in a later version is an error; 0 if the user may be offline
+	shownOffline  atomic.Bool   // this user was already counted in measure.FalseOffline
 
 	at uint32 // offset of this device's entries in run.versions; constant
 
@@ -194,10 +193,33 @@ func (c *client) logout() {
 	if c.transport != nil {
 		c.transport.bye()
 	}
+	c.depart()
+}
+
+// vanish simulates a network outage that lasts beyond the end of the test.
+func (c *client) vanish() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	lost := c.transport
+	if lost == nil {
+		return
+	}
+	lost.lose()
+	c.transport = nil
+	c.depart()
+	c.lostTransport = lost
+}
+
+// depart makes the device absent, so that nobody expects anything of it or of its state. c.mu must be held.
+func (c *client) depart() {
 	if c.stage != absent && !c.wasReady {
 		c.run.waiting.Add(-1)
 	}
+	if c.publishes() {
+		c.run.ledger.Doubt(c.user, measure.Primary)
+	}
 	c.excuse()
+	c.excuseMember(time.Now().Add(forever))
 	c.disconnect(absent)
 	c.session.ID, c.wasReady, c.publishSent = "", false, false
 	c.hasArrived()
@@ -212,6 +234,9 @@ func (c *client) logout() {
 		c.run.recorder.Add(measure.Unsent, 1)
 	}
 }
+
+// forever is longer than any test.
+const forever = 1000 * time.Hour
 
 // leave closes the connection at the end of a run, without signing out.
 func (c *client) leave() {

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -127,24 +126,3 @@ func (m *Member) Move(lot int, due time.Time) bool {
 
 // Excuse records that the others may rightly see the member depart until the given time.
 func (m *Member) Excuse(until time.Time) { m.change(func(s *stay) { s.excusedUntil = until }) }
-
-// roomTruth is the members of each room at one moment, sorted by MRI.
-type roomTruth struct {
-	rooms   map[int][]*Member
-	typists map[int]int
-}
-
-// Truth returns the truth at this moment.
-func (c *Crowd) Truth() roomTruth {
-	t := roomTruth{map[int][]*Member{}, map[int]int{}}
-	for _, m := range c.Members {
-		s := m.stay.Load()
-		if t.rooms[s.room] = append(t.rooms[s.room], m); s.typing {
-			t.typists[s.room]++
-		}
-	}
-	for _, members := range t.rooms {
-		slices.SortFunc(members, func(a, b *Member) int { return cmp.Compare(a.mri, b.mri) })
-	}
-	return t
-}

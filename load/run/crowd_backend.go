@@ -3,6 +3,7 @@ package run
 import (
 	"encoding/json"
 	"fmt"
+	"time"
 )
 
 // Backend is what an application that follows all rooms of a tenant believes. It is not safe for concurrent use.
@@ -11,6 +12,7 @@ type Backend struct {
 	crowd   *Crowd
 	members []*Member // of the tenant, as far as this machine plays them
 	ready   bool
+	resetAt time.Time
 	present map[seat]bool
 }
 
@@ -41,8 +43,8 @@ func (c *Crowd) Backends() (all []*Backend) {
 }
 
 // Reset forgets what a stream has said.
-func (b *Backend) Reset() {
-	b.ready = false
+func (b *Backend) Reset(now time.Time) {
+	b.ready, b.resetAt = false, now
 	clear(b.present)
 }
 
@@ -73,12 +75,24 @@ func (b *Backend) Apply(text []byte) error {
 	return nil
 }
 
-// Right reports whether the backend has each member in the true room, and in no other.
-func (b *Backend) Right() bool {
+// Flaw finds a member whom the backend lacks in the true room, or has in another.
+func (b *Backend) Flaw(all truths) (f flaw, wrong bool) {
+	if !b.ready {
+		return flaw{user: nobody, shown: "no list", expected: "all members", since: b.resetAt}, true
+	}
 	for _, m := range b.members {
-		if !b.present[seat{m, m.Room()}] {
-			return false
+		if !b.present[seat{m, m.Room()}] && !all.doubtful(m) {
+			f = all.memberFlaw(m, "nothing", "the entry")
+			f.room = m.Room()
+			return f, true
 		}
 	}
-	return b.ready && len(b.present) == len(b.members)
+	for s := range b.present {
+		if s.member.rooms.tenant != b.Tenant || s.room != s.member.Room() && !all.doubtful(s.member) {
+			f = all.memberFlaw(s.member, "an entry", "the departure")
+			f.room = s.room
+			return f, true
+		}
+	}
+	return f, false
 }

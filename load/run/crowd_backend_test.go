@@ -3,6 +3,7 @@ package run
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"rollcall/load/identity"
@@ -20,12 +21,14 @@ func TestBackendIsRightOnlyWithEverybodyInTheTrueRoom(t *testing.T) {
 		lines []string
 		right bool
 	}{
-		"everybody":          {[]string{a, b, ready, ""}, true},
-		"no end of the list": {[]string{a, b}, false},
-		"a missing member":   {[]string{a, ready}, false},
-		"a false departure":  {[]string{a, b, ready, line("leave", "b", "load:0")}, false},
-		"a missed departure": {[]string{a, b, ready, line("enter", "b", "load:7")}, false},
-		"another tenant":     {[]string{a, b, ready, line("enter", "c", "load:1")}, false},
+		"everybody":                        {[]string{a, b, ready, ""}, true},
+		"no end of the list":               {[]string{a, b}, false},
+		"a missing member":                 {[]string{a, ready}, false},
+		"b is kept away":                   {[]string{a, ready}, true},
+		"b is kept away, and a is missing": {[]string{b, ready}, false},
+		"a false departure":                {[]string{a, b, ready, line("leave", "b", "load:0")}, false},
+		"a missed departure":               {[]string{a, b, ready, line("enter", "b", "load:7")}, false},
+		"another tenant":                   {[]string{a, b, ready, line("enter", "c", "load:1")}, false},
 	} {
 		backend := c.Backends()[0]
 		for _, l := range k.lines {
@@ -33,8 +36,10 @@ func TestBackendIsRightOnlyWithEverybodyInTheTrueRoom(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if backend.Right() != k.right {
-			t.Errorf("%s: Right() is %t", name, !k.right)
+		all := allBusy(len(users))
+		all[1].Known = !strings.HasPrefix(name, "b is kept away")
+		if f, wrong := backend.Flaw(all); wrong == k.right {
+			t.Errorf("%s: got %t, %+v", name, wrong, f)
 		}
 	}
 	if c.Keep(func(user int32) bool { return user > 0 }); len(c.Backends()) != 1 || c.Backends()[0].Tenant != "u" {

@@ -1,61 +1,66 @@
 package run
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
-// Stay is where a member has ended a test, and what its device shows. The members that other machines play appear in the
-// view, so only all parts together know whether it is right.
+// Stay is where a member has ended one part of a test, and what its device shows.
 type Stay struct {
-	User   int32
-	MRI    string
-	Room   int
-	Typing bool
+	User    int32
+	MRI     string
+	Room    int
+	Typing  bool
+	Changed time.Time
 
-	Loaded  bool
-	Total   int
-	Listed  map[int32]shownState
-	Typists []int32
+	Viewer   int       // an index into ending.Viewers, or noViewer
+	LoadedAt time.Time // zero without a view
+	LostAt   time.Time
+	Total    int
+	Listed   map[int32]shownState
+	Typists  []int32
 }
 
+// noViewer is the viewer of a member whose device the scenario keeps away.
+const noViewer = -1
+
 // Stay returns the member's present stay.
-func (m *Member) Stay() *Stay {
-	own := m.stay.Load()
-	s := &Stay{User: m.User, MRI: m.mri, Room: own.room, Typing: own.typing, Loaded: m.Loaded(), Total: m.view.total, Listed: map[int32]shownState{}}
-	for other, r := range m.view.listed {
+func (m *Member) Stay(viewer int) *Stay {
+	own, v := m.stay.Load(), &m.view
+	s := &Stay{
+		User: m.User, MRI: m.mri, Room: own.room, Typing: own.typing, Changed: own.changed,
+		Viewer: viewer, LoadedAt: v.since, LostAt: v.lostAt, Total: v.total, Listed: map[int32]shownState{},
+	}
+	for other, r := range v.listed {
 		s.Listed[other.User] = r.state
 	}
-	for _, other := range m.view.typing {
+	for _, other := range v.typing {
 		s.Typists = append(s.Typists, other.User)
 	}
 	return s
 }
 
-// WrongStays returns the number of members whose view differs from the truth that follows from all members' stays. states
-// has everybody's, by user.
-func WrongStays(all []*Stay, states []shownState) (n int, err error) {
+// crowdOf returns the members that have ended with the stays of all parts, in their order.
+func crowdOf(all []*Stay) (*Crowd, error) {
 	c, byUser := &Crowd{}, map[int32]*Member{}
 	for _, s := range all {
-		if s == nil || s.User < 0 || int(s.User) >= len(states) {
-			return 0, errDamagedSighting
-		}
 		m := &Member{User: s.User, mri: s.MRI}
-		m.stay.Store(&stay{room: s.Room, typing: s.Typing})
-		c.Members, byUser[s.User] = append(c.Members, m), m
+		m.stay.Store(&stay{room: s.Room, typing: s.Typing, changed: s.Changed})
+		c.Members = append(c.Members, m)
+		byUser[s.User] = m
 	}
-	truth := c.Truth()
-	for _, s := range all {
-		v := roomView{total: s.Total, listed: map[*Member]roomRow{}}
+	for i, s := range all {
+		v := roomView{since: s.LoadedAt, lostAt: s.LostAt, total: s.Total, listed: map[*Member]roomRow{}}
 		for user, state := range s.Listed {
 			v.listed[byUser[user]] = roomRow{state: state}
 		}
 		for _, user := range s.Typists {
 			v.typing = append(v.typing, byUser[user])
 		}
-		if slices.Contains(v.typing, nil) {
-			return 0, errDamagedSighting
+		if _, unknown := v.listed[nil]; unknown || slices.Contains(v.typing, nil) {
+			return nil, errDamagedEnding
 		}
-		if !s.Loaded || !truth.right(&v, s.Room, func(user int32) shownState { return states[user] }) {
-			n++
-		}
+		c.Members[i].view = v
 	}
-	return n, nil
+	return c, nil
 }

@@ -3,10 +3,12 @@ package run
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
 	"rollcall/load/identity"
+	"rollcall/load/measure"
 	"rollcall/messages"
 )
 
@@ -18,8 +20,14 @@ func crowdAt(seconds int) time.Time { return start.Add(time.Duration(seconds) * 
 type scene struct {
 	*testing.T
 	members    []*Member
+	truths     truths
 	departures int
 	delays     []time.Duration
+}
+
+// allBusy returns the truth about so many people who have published Busy.
+func allBusy(users int) truths {
+	return slices.Repeat(truths{{Expected: measure.StateOf("Busy", "Busy"), Known: true}}, users)
 }
 
 func shown(members ...*Member) (list []*messages.RoomMember) {
@@ -57,15 +65,22 @@ func TestViewsAreJudged(t *testing.T) {
 		play  func(s *scene, m []*Member)
 		wants string // whether the view is right, the false departures and the delays
 	}{
-		"unchanged":       {3, func(*scene, []*Member) {}, "true 0 []"},
-		"disconnected":    {3, func(_ *scene, m []*Member) { m[0].Disconnect(crowdAt(1)) }, "false 0 []"},
-		"a move":          {3, func(s *scene, m []*Member) { m[1].Move(0, crowdAt(1)); s.lose(3, m[1]) }, "true 0 [2s]"},
-		"a ghost":         {3, func(_ *scene, m []*Member) { m[1].Move(0, crowdAt(1)) }, "false 0 []"},
-		"false departure": {3, func(s *scene, m []*Member) { s.lose(1, m[1]) }, "false 1 []"},
-		"long outage":     {3, func(s *scene, m []*Member) { m[1].Excuse(crowdAt(2)); s.lose(1, m[1]) }, "false 0 []"},
-		"back in time":    {3, func(s *scene, _ []*Member) { s.returnWithoutOne(15) }, "true 0 []"},
-		"back too late":   {3, func(s *scene, _ []*Member) { s.returnWithoutOne(17) }, "true 1 []"},
-		"typing is lost":  {3, func(_ *scene, m []*Member) { m[1].SetTyping(true, crowdAt(1)) }, "false 0 []"},
+		"unchanged":         {3, func(*scene, []*Member) {}, "true 0 []"},
+		"disconnected":      {3, func(_ *scene, m []*Member) { m[0].Disconnect(crowdAt(1)) }, "false 0 []"},
+		"a move":            {3, func(s *scene, m []*Member) { m[1].Move(0, crowdAt(1)); s.lose(3, m[1]) }, "true 0 [2s]"},
+		"a ghost":           {3, func(_ *scene, m []*Member) { m[1].Move(0, crowdAt(1)) }, "false 0 []"},
+		"false departure":   {3, func(s *scene, m []*Member) { s.lose(1, m[1]) }, "false 1 []"},
+		"long outage":       {3, func(s *scene, m []*Member) { m[1].Excuse(crowdAt(2)); s.lose(1, m[1]) }, "false 0 []"},
+		"kept away, listed": {3, func(s *scene, m []*Member) { s.truths[m[1].User].Known = false }, "true 0 []"},
+		"kept away, gone": {3, func(s *scene, m []*Member) {
+			s.truths[m[1].User].Known = false
+			m[1].Excuse(crowdAt(2))
+			s.lose(1, m[1])
+		}, "true 0 []"},
+		"kept away, and another gone": {3, func(s *scene, m []*Member) { s.truths[m[1].User].Known = false; s.lose(1, m[2]) }, "false 1 []"},
+		"back in time":                {3, func(s *scene, _ []*Member) { s.returnWithoutOne(15) }, "true 0 []"},
+		"back too late":               {3, func(s *scene, _ []*Member) { s.returnWithoutOne(17) }, "true 1 []"},
+		"typing is lost":              {3, func(_ *scene, m []*Member) { m[1].SetTyping(true, crowdAt(1)) }, "false 0 []"},
 		"typing": {3, func(s *scene, m []*Member) {
 			m[1].SetTyping(true, crowdAt(1))
 			s.get(2, &messages.RoomView{Total: 3, Typing: shown(m[1])})
@@ -89,14 +104,14 @@ func TestViewsAreJudged(t *testing.T) {
 				users = append(users, identity.User{Tenant: fmt.Sprint(u % 2), MRI: fmt.Sprint(u)})
 			}
 			all := newCrowd(users, len(users), c.size, rand.New(rand.NewPCG(1, 1)))
-			s := &scene{T: t, members: all.Truth().rooms[0]}
+			s := &scene{T: t, truths: allBusy(len(users)), members: all.Truth(nil).rooms[0]}
 			for _, m := range s.members {
 				m.view.since = start
 			}
 			s.load(0, s.members...)
 			c.play(s, s.members)
-			right := all.Truth().Right(s.members[0], func(int32) shownState { return shownStateOf("Busy", "Busy") })
-			if got := fmt.Sprint(right, s.departures, s.delays); got != c.wants {
+			_, wrong := all.Truth(s.truths).Flaw(s.members[0])
+			if got := fmt.Sprint(!wrong, s.departures, s.delays); got != c.wants {
 				t.Errorf("got %s, want %s", got, c.wants)
 			}
 		})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"rollcall/load/measure"
 	"rollcall/messages"
 )
 
@@ -64,7 +65,7 @@ func (m *Member) Apply(f *messages.RoomView, now time.Time, delay func(time.Dura
 			return 0, err
 		}
 		r, known := v.listed[other]
-		if r.state = shownStateOf(shown.Availability, shown.Activity); !known {
+		if r.state = measure.StateOf(shown.Availability, shown.Activity); !known {
 			r.since = now
 			// In a full window, somebody may be listed long after entering.
 			shows(other, func(s *stay) bool { return s.room == room && s.changed.Equal(s.entered) && v.total < roomWindow })
@@ -135,22 +136,4 @@ func (v *roomView) countFalse(gone map[*Member]roomRow, room int, now time.Time)
 		}
 	}
 	return n
-}
-
-// Right reports whether a member's device shows the room's count, window, states and typists.
-func (t roomTruth) Right(m *Member, state func(user int32) shownState) bool {
-	return m.Loaded() && t.right(&m.view, m.stay.Load().room, state)
-}
-
-func (t roomTruth) right(v *roomView, room int, state func(user int32) shownState) bool {
-	members := t.rooms[room]
-	if v.total != len(members) || len(v.listed) != min(v.total, roomWindow) || len(v.typing) != min(t.typists[room], maxTyping) {
-		return false
-	}
-	for _, other := range members[:len(v.listed)] {
-		if r, listed := v.listed[other]; !listed || r.state != state(other.User) {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(v.typing, func(other *Member) bool { return !other.Typing() || other.stay.Load().room != room })
 }

@@ -24,5 +24,5 @@
 // no load.
 //
 // After the load, publishing stops. Every connected device must then reach the latest state of each user that it
-// watches within the scenario's settle time. A watch that does not counts as lost.
+// watches within the scenario's settle time. A watch that does not counts as lost; losses.go has the rule.
 package run

@@ -121,7 +121,11 @@ func (r *Run) do(e scenario.Event, due time.Time) {
 	case scenario.Publish:
 		r.clients[from].publish(measure.Publish{Due: due, State: e.State})
 	case scenario.Drop:
-		r.clients[e.Device].drop(due.Add(e.Away))
+		if r.cfg.Scenario.Returns(e.At + e.Away) {
+			r.clients[e.Device].drop(due.Add(e.Away))
+		} else {
+			r.clients[e.Device].vanish()
+		}
 	case scenario.Logout:
 		for d := from; d < to; d++ {
 			r.clients[d].logout()
@@ -328,14 +332,14 @@ func (r *Run) step(ctx context.Context, events iter.Seq[scenario.Event]) error {
 	return r.settle(ctx)
 }
 
-// result returns the figures of the ramp's last step that met the objectives, and the failed step's bottleneck.
+// result returns the figures of the ramp's last step that met the objectives, and the failed step's bottleneck and losses.
 func (p *ramp) result() *report.Outcome {
 	o := p.held
 	if o == nil {
 		o = p.broken
 	}
 	if o.Steps = p.steps; p.broken != nil {
-		o.Bottleneck = p.broken.Bottleneck
+		o.Bottleneck, o.Losses = p.broken.Bottleneck, p.broken.Losses
 	}
 	return o
 }

@@ -48,7 +48,7 @@ func merge(parts []*report.Outcome, nodes *report.Outcome, whole bool) (*report.
 		return nil, err
 	}
 	setLatencies(o, sum)
-	if setCosts(o); first.Part.Views != nil { // as in a test that is not split
+	if setCosts(o); first.Part.Views { // as in a test that is not split
 		delete(o.Values, "server.cpu_per_delivery")
 		delete(o.Values, "tester.cpu_per_delivery")
 	}
@@ -151,27 +151,27 @@ func setCosts(o *report.Outcome) {
 	}
 }
 
-// addLostBetween counts as "lost" each watch that lacks the latest version of a user whom another machine simulated, and each
-// wrong view of a group or room.
+// addLostBetween adds the losses that no part can see by itself, and names the first of all.
 func addLostBetween(o *report.Outcome, parts []*report.Outcome, whole bool) (err error) {
-	stored := map[uint64]uint64{}
-	for _, p := range parts {
+	endings := make([]*ending, len(parts))
+	for i, p := range parts {
 		if _, finished := p.Values["lost"]; !finished || !whole {
 			delete(o.Values, "lost")
 			return nil
 		}
-		err = errors.Join(err, readRows(p.Part.Stored, 2, func(row []uint64) { stored[row[0]] = row[1] }))
+		if endings[i], err = unpackEnding(p.Part.Ending); err != nil {
+			return err
+		}
 	}
+	lost, err := lostBetween(endings)
 	for _, p := range parts {
-		err = errors.Join(err, readRows(p.Part.Seen, 3, func(row []uint64) {
-			if user, version, devices := row[0], row[1], row[2]; version < stored[user] {
-				o.Values["lost"] += float64(devices)
-			}
-		}))
+		for _, loss := range p.Losses {
+			lost.keep(loss)
+		}
 	}
-	wrong, damaged := wrongBetween(parts, o.Population.Users)
-	o.Values["lost"] += float64(wrong)
-	return errors.Join(err, damaged)
+	o.Values["lost"] += float64(lost.count)
+	o.Losses = lost.first
+	return err
 }
 
 // mergeSeries combines the parts' samples whose midpoints fall in the same second. A stalled part has no sample for

@@ -57,6 +57,10 @@ func TestMerge(t *testing.T) {
 	if !a.Passed || !b.Passed || o.Result != report.Broken || o.Values["lost"] != float64(behind) || o.Population.Devices != 20 {
 		t.Errorf("%s with %g of %d lost between the parts", o.Result, o.Values["lost"], behind)
 	}
+	if len(o.Losses) != report.NamedLosses || o.Losses[0].ShownVersion != versionText(6) || o.Losses[0].ExpectedVersion != versionText(7) ||
+		!strings.HasPrefix(o.Losses[0].Watched, "t/8:u") {
+		t.Errorf("the losses are named as %+v", o.Losses)
+	}
 	b.Invalid = []string{"It was late."}
 	if o, _ := Merge([]*report.Outcome{a, b}); o.Result != report.Invalid {
 		t.Errorf("with an invalid part: %s", o.Result)
@@ -70,7 +74,7 @@ func TestMerge(t *testing.T) {
 		"part 2/2 is missing": {a}, "part 1/2 is there twice": {a, b, a}, "is not a part": {o, a},
 		"different tests":      {a, changed(func(x *report.Outcome) { x.Seed++ })},
 		"did not run together": {a, changed(func(x *report.Outcome) { x.Part.StartAt = time.Now() })},
-		"versions are damaged": {a, changed(func(x *report.Outcome) { x.Part.Seen = []byte{1} })},
+		"views are damaged":    {a, changed(func(x *report.Outcome) { x.Part.Ending = []byte{1} })},
 		"it is damaged":        {a, changed(func(x *report.Outcome) { x.Part.Histograms["acked"] = []byte{255, 255, 127, 1} })},
 	} {
 		if _, err := Merge(parts); err == nil || !strings.Contains(err.Error(), want) {

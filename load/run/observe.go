@@ -33,39 +33,11 @@ const (
 
 func (w watchers) has(c *client) bool { return w == allWatchers || !c.quiet() }
 
-// missing returns the due times of unanswered publishes and the number of watches that lack the latest state. It counts
-// the watches last: that is slow, and a publish answered in the meantime may not have been delivered yet.
-func (r *Run) missing(of watchers) (unanswered []time.Time, lost int) {
+// missing returns the due times of unanswered publishes, and what the watchers lack. It looks at the watchers last: that is
+// slow, and a publish answered in the meantime may not have been delivered yet.
+func (r *Run) missing(of watchers) (unanswered []time.Time, lost losses) {
 	unanswered = r.ledger.Unanswered()
-	return unanswered, r.lost(of) + r.wrongViews(of) + r.wrongRooms() + r.wrongBackends()
-}
-
-// lost counts the watches (pairs of device and watched user) that lack the latest state. All watches of a disconnected
-// device count. Deliberately slow devices are ignored.
-func (r *Run) lost(of watchers) int {
-	newest := make([]uint64, r.cfg.People.Config.Users)
-	for u := range newest {
-		if r.cfg.People.Plays(int32(u)) { // Merge checks the users of other parts
-			newest[u] = r.ledger.Required(int32(u))
-		}
-	}
-	n := 0
-	for d := range r.clients {
-		c := &r.clients[d]
-		if !of.has(c) {
-			continue
-		}
-		c.mu.Lock()
-		have, shown := c.versions(), r.states[c.at:]
-		for i, u := range c.list() {
-			has := have[i] &^ seenBit
-			if c.slow == prompt && c.stage != absent && (c.stage != ready || has < newest[u] && !r.ledger.ShowsNewest(u, has, shown[i])) {
-				n++
-			}
-		}
-		c.mu.Unlock()
-	}
-	return n
+	return unanswered, r.lost(of)
 }
 
 // overdue records a latency for each publish, delivery and login that is still outstanding at the end of a test. It
@@ -110,7 +82,7 @@ func (r *Run) undelivered(now time.Time) {
 func (r *Run) waits(c *client, i int, now time.Time) (waits []time.Duration, counts bool) {
 	user := c.list()[i]
 	c.mu.Lock()
-	has, since, there := c.versions()[i]&^seenBit, r.time(c.onlineAt), c.wasReady
+	has, since, there := c.versions()[i]&^seenBit, r.time(c.onlineAt), c.wasReady && c.stage != absent
 	c.mu.Unlock()
 	if !there || c.slow != prompt || since.After(now) || !r.cfg.People.Plays(user) {
 		return nil, false

@@ -27,12 +27,15 @@ func (r *Run) figures(waited bool) *report.Outcome {
 	o := &report.Outcome{Values: map[string]float64{}}
 	if waited {
 		var unanswered []time.Time
-		var lost int
+		var lost losses
 		if !r.settled { // if nothing was missing after the wait, counting again would mistake changes in flight for lost ones
 			unanswered, lost = r.missing(allWatchers)
 		}
-		r.overdue(unanswered, lost, time.Now())
-		o.Values["lost"], o.Values["unanswered"] = float64(max(lost, r.lostLooking)), float64(len(unanswered))
+		r.overdue(unanswered, lost.count, time.Now())
+		if r.lostLooking.count > lost.count {
+			lost = r.lostLooking
+		}
+		o.Values["lost"], o.Values["unanswered"], o.Losses = float64(lost.count), float64(len(unanswered)), lost.first
 	}
 	final := r.recorder.Total(time.Now())
 	for name, n := range final.Counts {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"rollcall/actors/groupcount"
+	"rollcall/load/measure"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -37,20 +38,7 @@ var firstView = func() (v struct {
 }()
 
 // shownState is what a window shows of a member.
-type shownState struct {
-	Availability presence.Availability
-	Activity     presence.Activity
-}
-
-// Valid reports whether a summary has a count for the state.
-func (s shownState) Valid() bool { return int(s.Availability) < len(groupcount.Summary{}.Availability) }
-
-// shownStateOf parses a state. An unknown word gives the zero value, which no user publishes.
-func shownStateOf(availability, activity string) (s shownState) {
-	s.Availability, _ = presence.ParseAvailability(availability)
-	s.Activity, _ = presence.ParseActivity(activity)
-	return s
-}
+type shownState = measure.State
 
 // Page is one open page. It is not safe for concurrent use.
 type Page struct {
@@ -170,7 +158,7 @@ func (p *Page) arrange(v *pageView, f *messages.GroupView, changed func(int32, s
 	for _, m := range f.Members {
 		it := m.GetPresence()
 		user, ok := p.company.numbers[it.GetUser()]
-		s := shownStateOf(it.GetAvailability(), it.GetActivity())
+		s := measure.StateOf(it.GetAvailability(), it.GetActivity())
 		switch at := find(it.GetUser()); {
 		case !ok:
 			return fmt.Errorf("the member %q is not in the directory", it.GetUser())

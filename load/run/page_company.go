@@ -50,7 +50,7 @@ func NewCompany(users []identity.User, teamSize int) *Company {
 		u := int32(i)
 		if t == nil || t.id != user.Tenant {
 			t, team = &tenant{id: user.Tenant}, nil
-			t.everybody = &group{id: "*", from: u, tenant: t}
+			t.everybody = &group{id: "*", name: "of everybody", from: u, tenant: t}
 			c.tenants = append(c.tenants, t)
 		}
 		if team == nil || int(u-team.from) >= teamSize {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"rollcall/load/identity"
+	"rollcall/load/measure"
 	"rollcall/messages"
 	"rollcall/presence"
 )
@@ -62,8 +63,13 @@ func loaded(t *testing.T) (*Company, *Page) {
 	return c, p
 }
 
-func truth(c *Company, states ...string) *pageTruth {
-	return c.Truth(func(u int32) shownState { return shownStateOf(states[u], states[u]) })
+// truth has a state for each user, which is "?" if it is in doubt.
+func truth(states ...string) *pageTruth {
+	var all truths
+	for _, s := range states {
+		all = append(all, measure.Truth{Expected: measure.StateOf(s, s), Known: s != "?"})
+	}
+	return newPageTruth(all)
 }
 
 func TestPageWatchesItsOwnTeamOnce(t *testing.T) {
@@ -80,20 +86,25 @@ func TestPageWatchesItsOwnTeamOnce(t *testing.T) {
 }
 
 func TestWrongCountsAndWindowsAreFound(t *testing.T) {
-	c, p := loaded(t)
-	for want, states := range map[int][]string{
-		0: {"Offline", "Busy", "Offline"},
-		1: {"Busy", "Offline", "Offline"}, // the same counts, and another window
-		3: {"Offline", "Away", "Offline"},
+	_, p := loaded(t)
+	for states, want := range map[string]int{
+		"Offline Busy Offline": 0,
+		"Busy Offline Offline": 1, // the same counts, and another window
+		"Offline Away Offline": 3,
+		"Offline ? Offline":    0,
+		"? Busy ?":             0,
+		"? Away Offline":       3,
+		"Offline ? Busy":       1,
+		"? ? Busy":             1, // the counts may be right, but the window lacks somebody
 	} {
-		if got := truth(c, states...).Wrong(p); got != want {
-			t.Errorf("%v: %d watches are wrong, want %d", states, got, want)
+		if got := truth(strings.Fields(states)...).Flaws(p); len(got) != want {
+			t.Errorf("%v: got %+v, want %d wrong watches", states, got, want)
 		}
 	}
 }
 
 func TestOnlyMembersWhoStayAreChanges(t *testing.T) {
-	c, p := loaded(t)
+	_, p := loaded(t)
 	var changed []int32
 	counts := map[string]uint32{"Away": 2, "Offline": 1}
 	for _, f := range []*messages.GroupView{
@@ -103,7 +114,7 @@ func TestOnlyMembersWhoStayAreChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if wrong := truth(c, "Away", "Away", "Offline").Wrong(p); wrong != 0 || !slices.Equal(changed, []int32{1}) {
+	if wrong := len(truth("Away", "Away", "Offline").Flaws(p)); wrong != 0 || !slices.Equal(changed, []int32{1}) {
 		t.Errorf("%d watches are wrong, and the users %v have changed", wrong, changed)
 	}
 }

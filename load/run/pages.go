@@ -10,7 +10,6 @@ import (
 	"rollcall/load/measure"
 	"rollcall/load/socket"
 	"rollcall/messages"
-	"rollcall/presence"
 )
 
 // openPages gives each device that is an open page its watches of groups.
@@ -90,36 +89,10 @@ func (c *client) onMember(user int32, s shownState, now time.Time) {
 		r.recorder.Add(measure.Delivered, 1)
 		return
 	}
-	if p := r.desktop(user).sent.Load(); p != nil && s == publishedState(p) {
+	if t := r.ledger.Truth(user); t.Known && s == t.Expected {
 		r.recorder.Add(measure.Delivered, 1)
-		r.recorder.Record(c.deliveries(), c.index, now.Sub(p.Due))
+		r.recorder.Record(c.deliveries(), c.index, now.Sub(time.UnixMicro(t.Changed)))
 		return
 	}
 	r.recorder.Add(measure.Other, 1)
-}
-
-// publishedState returns the state that p causes, which is Offline for nil.
-func publishedState(p *measure.Publish) shownState {
-	if p == nil {
-		return shownState{Availability: presence.Offline, Activity: presence.ActOffline}
-	}
-	return shownStateOf(p.State.Availability(), p.State.Activity())
-}
-
-// lastState returns the state that the user's last publish causes.
-func (r *Run) lastState(user int32) shownState { return publishedState(r.desktop(user).sent.Load()) }
-
-// wrongViews counts the watches of groups whose counts or window differ from everybody's last publish. Merge checks
-// those of a part.
-func (r *Run) wrongViews(of watchers) (n int) {
-	if r.company == nil || r.cfg.isPart() {
-		return 0
-	}
-	truth := r.company.Truth(r.lastState)
-	r.eachClient(func(c *client) {
-		if c.page != nil && c.stage != absent && of.has(c) {
-			n += truth.Wrong(c.page)
-		}
-	})
-	return n
 }

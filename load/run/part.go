@@ -2,7 +2,6 @@ package run
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -50,49 +49,10 @@ func (r *Run) awaitOthers(ctx context.Context) {
 	}
 }
 
-// part returns the extra data that Merge needs. A part does not know the latest versions of other parts' users, so it
-// reports the versions that its devices have received.
+// part returns the extra data that Merge needs.
 func (r *Run) part(t measure.Totals) *report.Part {
-	people := r.cfg.People
-	p := &report.Part{Part: people.Part, StartAt: r.start(), Duration: r.cfg.Scenario.Duration, Histograms: t.Histograms, Views: r.views()}
-	for _, u := range r.cfg.playing(people.Config.Users) {
-		p.Stored = appendRow(p.Stored, uint64(u), r.ledger.Stored(u))
+	return &report.Part{
+		Part: r.cfg.People.Part, StartAt: r.start(), Duration: r.cfg.Scenario.Duration, Histograms: t.Histograms,
+		Views: r.company != nil || r.crowd != nil, Ending: r.ending().pack(),
 	}
-	type sighting struct{ user, version uint64 }
-	devices := map[sighting]uint64{}
-	for d := range r.clients {
-		c := &r.clients[d]
-		c.mu.Lock()
-		for i, u := range c.list() {
-			if c.stage == ready && c.slow == prompt && !people.Plays(u) {
-				devices[sighting{uint64(u), c.versions()[i] &^ seenBit}]++
-			}
-		}
-		c.mu.Unlock()
-	}
-	for s, n := range devices {
-		p.Seen = appendRow(p.Seen, s.user, s.version, n)
-	}
-	return p
-}
-
-func appendRow(b []byte, row ...uint64) []byte {
-	for _, v := range row {
-		b = binary.AppendUvarint(b, v)
-	}
-	return b
-}
-
-// readRows decodes the rows written by appendRow and passes every row to the callback.
-func readRows(b []byte, width int, each func(row []uint64)) error {
-	for row := make([]uint64, width); len(b) > 0; each(row) {
-		for i := range row {
-			v, n := binary.Uvarint(b)
-			if n <= 0 {
-				return fmt.Errorf("%w: its versions are damaged", report.ErrOutcome)
-			}
-			row[i], b = v, b[n:]
-		}
-	}
-	return nil
 }

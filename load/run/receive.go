@@ -148,9 +148,7 @@ func (c *client) sendPublish(p measure.Publish) {
 		c.run.recorder.Add(measure.Published, 1)
 	}
 	c.state, c.publishSent = p.State, true
-	if c.run.company != nil || c.member() != nil {
-		c.sent.Store(new(p))
-	}
+	c.run.ledger.Set(c.user, measure.Primary, p.State, p.Due)
 	c.transport.publish(p.State)
 }
 
@@ -208,6 +206,7 @@ func (c *client) onError(id uint64, code string, told time.Duration) {
 	}
 	c.publishSent = false
 	if was, next, ok := c.run.ledger.Refused(c.user); ok {
+		c.run.ledger.Doubt(c.user, measure.Primary)
 		c.run.closed.failed(c.user, was)
 		c.sendNext(next)
 	}

@@ -154,17 +154,3 @@ func (c *client) excuseMember(again time.Time) {
 		c.member().Excuse(again.Add(grace))
 	}
 }
-
-// wrongRooms counts the members whose view differs from the truth. Merge checks those of a part.
-func (r *Run) wrongRooms() (n int) {
-	if r.crowd == nil || r.cfg.isPart() {
-		return 0
-	}
-	truth := r.crowd.Truth()
-	r.eachClient(func(c *client) {
-		if c.member() != nil && !truth.Right(c.member(), r.lastState) {
-			n++
-		}
-	})
-	return n
-}

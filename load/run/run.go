@@ -122,7 +122,7 @@ type Run struct {
 
 	outdated    sync.Map // maps {device, user} to the session's version while it is older than an earlier session's
 	settled     bool     // the last wait for outstanding deliveries ended with nothing missing
-	lostLooking int      // what the watchers who look have lacked when that wait went on for the quiet ones
+	lostLooking losses   // what the watchers who look have lacked when that wait went on for the quiet ones
 	conflict    conflict
 	ramp        ramp
 	series      series
@@ -376,35 +376,37 @@ func listCodes(codes map[string]int64) string {
 // time. Quiet watchers have a heartbeat more.
 func (r *Run) settle(ctx context.Context) error {
 	s, began := r.cfg.Scenario, time.Now()
-	r.lostLooking = 0
+	r.ledger.EndLoad()
+	r.lostLooking = losses{}
 	if s.Clients.Quiet > 0 {
-		if err := r.awaitWatchers(ctx, lookingWatchers, began.Add(s.Settle)); err != nil {
+		var err error
+		if r.lostLooking, err = r.awaitWatchers(ctx, lookingWatchers, began.Add(s.LookingSettle())); err != nil {
 			return err
 		}
-		r.lostLooking = int(r.behind.Load())
 	}
-	return r.awaitWatchers(ctx, allWatchers, began.Add(s.LongestSettle()))
+	_, err := r.awaitWatchers(ctx, allWatchers, began.Add(s.LongestSettle()))
+	return err
 }
 
-// awaitWatchers waits until the watchers lack nothing, or until the deadline. It leaves what they lack in r.behind.
-func (r *Run) awaitWatchers(ctx context.Context, of watchers, deadline time.Time) error {
+// awaitWatchers waits until the watchers lack nothing, or until the deadline, and returns what they lack.
+func (r *Run) awaitWatchers(ctx context.Context, of watchers, deadline time.Time) (losses, error) {
 	r.settled = false
 	for {
 		began := time.Now()
 		unanswered, lost := r.missing(of)
-		r.behind.Store(int64(lost))
+		r.behind.Store(int64(lost.count))
 		if began.After(deadline) {
-			return nil
+			return lost, nil
 		}
-		if lost == 0 && len(unanswered) == 0 {
+		if lost.count == 0 && len(unanswered) == 0 {
 			if r.cfg.isPart() { // a part cannot see other parts' publishes in flight, so it waits the full time
-				return pause.For(ctx, time.Until(deadline))
+				return lost, pause.For(ctx, time.Until(deadline))
 			}
 			r.settled = true
-			return nil
+			return lost, nil
 		}
 		if err := pause.For(ctx, max(250*time.Millisecond, 4*time.Since(began))); err != nil {
-			return err
+			return lost, err
 		}
 	}
 }

@@ -91,16 +91,78 @@ func TestCorrectNodeShowsNoErrors(t *testing.T) {
 	}
 }
 
-// All watches of a device that cannot reconnect count as lost.
-func TestWatchesOfADisconnectedDeviceAreLost(t *testing.T) {
+// The storm takes half of the devices until shortly before or after the end of settle, or for good.
+func TestDevicesThatTheScenarioKeepsAwayAreNotLost(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	for away, returns := range map[time.Duration]bool{3490 * time.Millisecond: true, 3600 * time.Millisecond: false, time.Hour: false} {
+		t.Run(away.String(), func(t *testing.T) {
+			t.Parallel()
+			o, err := play(t, newFake(t), func(s *scenario.Scenario) {
+				s.Settle, s.Disturb.Storms = 3*time.Second, []scenario.Storm{{At: 500 * time.Millisecond, Share: 0.5, Away: away}}
+			})
+			testkit.Must(t, err)
+			if v := o.Values; v["lost"] != 0 || v["unanswered"] != 0 || (v["connected"] == 30) != returns {
+				t.Errorf("%g lost, %g unanswered, %g connections: %+v", v["lost"], v["unanswered"], v["connected"], o.Losses)
+			}
+		})
+	}
+}
+
+func TestWatchesOfADeviceThatTheNodeKeepsOutAreLost(t *testing.T) {
 	testkit.Slow(t)
 	t.Parallel()
 	n := newFake(t)
+	n.mute = func(i int) bool {
+		if i == 21 { // the first publish of the load
+			_ = n.Listener.Close()
+		}
+		return false
+	}
 	o, err := play(t, n, func(s *scenario.Scenario) {
-		s.Settle, s.Disturb.Storms = time.Second, []scenario.Storm{{At: 500 * time.Millisecond, Share: 0.2, Away: time.Hour}}
+		s.Settle, s.Disturb.Storms = time.Second, []scenario.Storm{{At: 900 * time.Millisecond, Share: 0.2, Away: 500 * time.Millisecond}}
 	})
-	if err != nil || o.Values["lost"] == 0 {
-		t.Errorf("lost %g, %v", o.Values["lost"], err)
+	testkit.Must(t, err)
+	named := 0
+	for _, l := range o.Losses {
+		if l.Shown == "no connection" && l.Node == n.URL {
+			named += l.Count
+		}
+	}
+	if len(o.Losses) != 4 || named < 12 || float64(named) != o.Values["lost"] {
+		t.Errorf("%g lost: %+v", o.Values["lost"], o.Losses)
+	}
+}
+
+// The node never delivers that one person is busy, which is everybody's only publish.
+func TestALostChangeIsNamed(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	n := newFake(t)
+	n.faulty = func(_ int, it *messages.PresenceItem) []*messages.PresenceItem {
+		if it.User == "8:u3" && it.Availability != "Available" {
+			return nil
+		}
+		return []*messages.PresenceItem{it}
+	}
+	cfg := configFor(t, n, func(s *scenario.Scenario) {
+		s.Settle, s.Population.Team, s.Population.Contacts.Most = time.Second, 20, 19
+		s.Activity = scenario.Activity{Kind: scenario.KindClosed, InFlight: 20, Pause: time.Hour}
+	})
+	o, err := New(cfg).Do(t.Context())
+	testkit.Must(t, err)
+	if o.Values["lost"] != 19 || len(o.Losses) != report.NamedLosses {
+		t.Fatalf("%g lost: %+v", o.Values["lost"], o.Losses)
+	}
+	l := o.Losses[0]
+	if l.Viewer() != "Desktop of t/8:u0 at "+n.URL || l.Watched != "t/8:u3" || !strings.HasPrefix(l.Shown, "Available/") ||
+		!strings.HasPrefix(l.Expected, "Busy/") || l.ShownVersion == "" || l.ShownVersion >= l.ExpectedVersion {
+		t.Errorf("got %+v", l)
+	}
+	var page, text strings.Builder
+	testkit.Must(t, errors.Join(o.WriteHTML(&page), o.WriteJSON(&text)))
+	if !strings.Contains(page.String(), l.Lack()) || !strings.Contains(text.String(), `"watched": "t/8:u3"`) {
+		t.Error("the HTML or the JSON does not name the loss")
 	}
 }
 

@@ -48,12 +48,31 @@ type Clients struct {
 // Heartbeat is the longest time for which a node holds the changes of a quiet device.
 const Heartbeat = 25 * time.Second
 
-// LongestSettle returns the time after the load within which the quiet watchers must have the latest state too.
+// Returns reports whether a device whose outage ends at the given time of the load comes back during the test. One that would
+// return more than Settle after the load stays away.
+func (s *Scenario) Returns(at time.Duration) bool { return at <= s.Duration+s.Settle }
+
+// LookingSettle returns the time after the load within which the watchers who look must have the latest state. Settle counts
+// from the last moment at which a device may return.
+func (s *Scenario) LookingSettle() time.Duration {
+	var late time.Duration
+	if f := s.Disturb.Flicker; f.Share > 0 {
+		late = f.Away
+	}
+	for _, storm := range s.Disturb.Storms {
+		if s.Returns(storm.At + storm.Away) {
+			late = max(late, storm.At+storm.Over+storm.Away+storm.Spread-s.Duration)
+		}
+	}
+	return min(late, s.Settle) + s.Settle
+}
+
+// LongestSettle is like LookingSettle for all watchers, including the quiet ones.
 func (s *Scenario) LongestSettle() time.Duration {
 	if s.Clients.Quiet > 0 {
-		return s.Settle + Heartbeat
+		return s.LookingSettle() + Heartbeat
 	}
-	return s.Settle
+	return s.LookingSettle()
 }
 
 // Rooms describes the people whose desktop is in a room.

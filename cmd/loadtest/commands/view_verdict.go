@@ -83,6 +83,12 @@ func printVerdict(w io.Writer, o *report.Outcome) {
 	for _, v := range o.Verdicts {
 		fmt.Fprintf(&b, "  %s %-28s %s\n", mark(o, v), v.Objective, measured(v))
 	}
+	if len(o.Losses) > 0 {
+		b.WriteString("\n  The first losses:\n")
+	}
+	for _, l := range o.Losses {
+		fmt.Fprintf(&b, "    %s\n      %s\n", l.Viewer(), l.Lack())
+	}
 	for _, n := range o.Notes {
 		fmt.Fprintf(&b, "\n  %s", n)
 	}
