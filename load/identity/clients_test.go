@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -30,7 +31,7 @@ func TestClientCredentials(t *testing.T) {
 	}))
 	defer provider.Close()
 	n := needs(2)
-	n.Whose = func(_ context.Context, token string) (string, error) { return "8:" + token[:1], nil }
+	n.Whose = func(_ context.Context, token string) (User, error) { return User{MRI: "8:" + token[:1]}, nil }
 	fetch := func(text string) (*Command, error) {
 		c := Clients{TokenURL: provider.URL, File: filepath.Join(t.TempDir(), "clients"), Scopes: []string{"x", "y"}, Audience: "api://a"}
 		if err := os.WriteFile(c.File, []byte(text), 0o600); err != nil {
@@ -47,5 +48,36 @@ func TestClientCredentials(t *testing.T) {
 		if _, err := fetch(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret-") {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
+	}
+}
+
+// The tokens have tid and oid, but the node reads the user from other claims.
+func TestNodeDecidesWhoseTokenItIs(t *testing.T) {
+	t.Parallel()
+	issuer, whose := NewIssuer("http://127.0.0.1:1", mustKey(t), needs(3)), map[string]User{}
+	var text string
+	for u, user := range []User{{"a", "8:x"}, {"b", "8:y"}, {"a", "8:z"}} {
+		token, err := issuer.Token(t.Context(), int32(u))
+		if err != nil {
+			t.Fatal(err)
+		}
+		whose[token], text = user, text+token+"\n"
+	}
+	n := needs(3)
+	n.Whose = func(_ context.Context, token string) (User, error) { return whose[token], nil }
+	c, err := n.supplied(t.Context(), []byte(text), "--token-file", "", asToken)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if tenants := c.Group(3); !slices.Equal(tenants, []int32{0, 0, 1}) || c.Users()[1] != (User{"a", "8:z"}) {
+		t.Errorf("the users %v are in the tenants %v", c.Users(), tenants)
+	}
+	token, _ := c.Token(t.Context(), 1)
+	if whose[token] != c.Users()[1] {
+		t.Errorf("%v has the token of %v", c.Users()[1], whose[token])
+	}
+	whose[token] = User{"a", "8:y"}
+	if _, err := n.supplied(t.Context(), []byte(text), "--token-file", "", asToken); err == nil || !strings.Contains(err.Error(), "line 2 in another tenant") {
+		t.Errorf("one id in two tenants: %v", err)
 	}
 }

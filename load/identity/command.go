@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,25 +71,58 @@ func (n Needs) supplied(ctx context.Context, text []byte, flag, where string, to
 	if err != nil {
 		return nil, fmt.Errorf("%s: the text%s %w", flag, where, err)
 	}
-	c, seen := &Command{}, map[User]int{}
+	c := &Command{}
+	var numbers []int
+	name := func(i int) string { return fmt.Sprintf("%s, line %d%s", flag, numbers[i], where) }
 	for number, line := range lines(string(text)) {
-		var u User
-		var t cachedToken
-		if t.token, err = tokenOf(line); err == nil {
-			u, t.ends, err = n.identify(ctx, t.token)
-		}
-		if err == nil && seen[u] > 0 {
-			err = fmt.Errorf("a token of the same user as line %d", seen[u])
+		numbers = append(numbers, number)
+		token, err := tokenOf(line)
+		var p payload
+		if err == nil {
+			p, err = payloadOf(token)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s, line %d%s: %w", flag, number, where, err)
+			return nil, fmt.Errorf("%s: %w", name(len(c.tokens)), err)
 		}
-		seen[u], c.users, c.tokens = number, append(c.users, u), append(c.tokens, t)
-		if len(c.users) == len(n.Tenant) {
-			return c, nil
+		c.tokens = append(c.tokens, cachedToken{token, time.Unix(int64(p.Exp), 0), p.Iss})
+		if len(c.tokens) == len(n.Tenant) {
+			break
 		}
 	}
-	return nil, fmt.Errorf("%s: %w: %d tokens for %d users: it takes a line for each, or lower --users", flag, ErrFew, len(c.users), len(n.Tenant))
+	if c.users, err = n.identify(ctx, c.tokens, name); err != nil {
+		return nil, err
+	}
+	seen := map[string]int{} // by MRI, because the load tester tells people apart by it
+	for i, u := range c.users {
+		first, twice := seen[u.MRI]
+		switch {
+		case twice && c.users[first] == u:
+			return nil, fmt.Errorf("%s: a token of the same user as line %d", name(i), numbers[first])
+		case twice:
+			return nil, fmt.Errorf("%s: its user has the same id as that of line %d in another tenant: give each person an id of their own", name(i), numbers[first])
+		}
+		seen[u.MRI] = i
+	}
+	if len(c.users) < len(n.Tenant) {
+		return nil, fmt.Errorf("%s: %w: %d tokens for %d users: it takes a line for each, or lower --users", flag, ErrFew, len(c.users), len(n.Tenant))
+	}
+	return c, nil
+}
+
+// Group reorders the first users so that those of a tenant are consecutive, and returns the number of each one's tenant.
+func (c *Command) Group(first int) (tenant []int32) {
+	members := map[string][]int{}
+	for i, u := range c.users[:first] {
+		members[u.Tenant] = append(members[u.Tenant], i)
+	}
+	users, tokens := slices.Clone(c.users[:first]), slices.Clone(c.tokens[:first])
+	for number, name := range Tenants(users) {
+		for _, i := range members[name] {
+			c.users[len(tenant)], c.tokens[len(tenant)] = users[i], tokens[i]
+			tenant = append(tenant, int32(number))
+		}
+	}
+	return tenant
 }
 
 // lines yields the line number and content of each line that is neither empty nor a comment.

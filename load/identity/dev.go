@@ -28,8 +28,9 @@ type Dev struct {
 }
 
 type cachedToken struct {
-	token string
-	ends  time.Time
+	token  string
+	ends   time.Time
+	issuer string
 }
 
 // renewBefore is how long before its expiry a token is replaced.
@@ -77,7 +78,7 @@ func (d *Dev) Token(ctx context.Context, user int32) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", d.server, err)
 	}
-	*h = cachedToken{token, ends}
+	*h = cachedToken{token: token, ends: ends}
 	return token, nil
 }
 

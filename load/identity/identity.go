@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"rollcall/presence"
 )
 
@@ -35,9 +37,8 @@ type People interface {
 type Needs struct {
 	Seed   uint64
 	Tenant []int32
-	// Whose asks a node for the MRI of a supplied token that lacks the tid and oid claims. If it is nil, such a token
-	// is an error.
-	Whose func(ctx context.Context, token string) (string, error)
+	// Whose asks a node for the user of a supplied token. If it is nil, the claims tid and oid must name the user.
+	Whose func(ctx context.Context, token string) (User, error)
 }
 
 // ErrFew is returned when there are fewer identities than users.
@@ -97,17 +98,48 @@ func Describe(token string) string {
 	return fmt.Sprintf("of the issuer %q for the audience %q", c.Iss, fmt.Sprint(c.Aud))
 }
 
-// identify returns a token's user and expiry. If the claims name no user, it asks n.Whose; all such users get the empty
-// tenant.
-func (n Needs) identify(ctx context.Context, token string) (u User, ends time.Time, err error) {
-	if u, ends, err = claims(token); err == nil || n.Whose == nil {
-		return u, ends, err
+// askAtOnce limits the questions to a node that are in flight.
+const askAtOnce = 16
+
+// identify returns the user of each token. A node's settings decide which claims name a user, so it trusts tid and oid only if
+// the node agrees for the first such token of that issuer. where names a token in errors.
+func (n Needs) identify(ctx context.Context, tokens []cachedToken, where func(i int) string) ([]User, error) {
+	users, trusted := make([]User, len(tokens)), map[string]bool{}
+	var unknown []int
+	for i, t := range tokens {
+		u, _, err := claims(t.token)
+		if err != nil && n.Whose == nil {
+			return nil, fmt.Errorf("%s: %w", where(i), err)
+		}
+		if _, asked := trusted[t.issuer]; err == nil && !asked {
+			trusted[t.issuer] = n.agrees(ctx, t.token, u)
+		}
+		if err == nil && trusted[t.issuer] {
+			users[i] = u
+		} else {
+			unknown = append(unknown, i)
+		}
 	}
-	c, err := payloadOf(token)
-	if err == nil {
-		u.MRI, err = n.Whose(ctx, token)
+	asking, ctx := errgroup.WithContext(ctx)
+	asking.SetLimit(askAtOnce)
+	for _, i := range unknown {
+		asking.Go(func() (err error) {
+			if users[i], err = n.Whose(ctx, tokens[i].token); err != nil {
+				return fmt.Errorf("%s: %w", where(i), err)
+			}
+			return nil
+		})
 	}
-	return u, time.Unix(int64(c.Exp), 0), err
+	return users, asking.Wait()
+}
+
+// agrees reports whether no node names another user for the token. If the node does not say, the first login shows it.
+func (n Needs) agrees(ctx context.Context, token string, claimed User) bool {
+	if n.Whose == nil {
+		return true
+	}
+	u, err := n.Whose(ctx, token)
+	return err != nil || u == claimed
 }
 
 // claims returns the user and the expiry in a token's claims.
@@ -125,4 +157,16 @@ func claims(token string) (u User, ends time.Time, err error) {
 		return u, ends, fmt.Errorf("a token whose oid names no user: %w", err)
 	}
 	return User{Tenant: tenant.String(), MRI: id.MRI}, time.Unix(int64(c.Exp), 0), nil
+}
+
+// Tenants returns the tenants of the users, in the order in which they first occur.
+func Tenants(users []User) (all []string) {
+	seen := map[string]bool{}
+	for _, u := range users {
+		if !seen[u.Tenant] {
+			seen[u.Tenant] = true
+			all = append(all, u.Tenant)
+		}
+	}
+	return all
 }

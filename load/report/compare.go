@@ -116,10 +116,7 @@ func criticalT(freedom int) float64 {
 }
 
 // finished reports whether the test ran to its end. Only then does it count lost changes.
-func (o *Outcome) finished() bool {
-	_, looked := o.Values["lost"]
-	return looked
-}
+func (o *Outcome) finished() bool { return o.Has("lost") }
 
 // Valid reports whether the test finished and measured the nodes, rather than a limit of the load tester.
 func (o *Outcome) Valid() bool { return o.finished() && o.Result != Invalid }

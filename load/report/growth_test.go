@@ -7,7 +7,7 @@ import (
 
 func TestSweepShowsEachSize(t *testing.T) {
 	s := Sweep{Of: "connections", Sizes: []int{10, 200}, Outcomes: []*Outcome{{Values: map[string]float64{"received.p50": 3e6}}, {}}}
-	if want := "p50 | " + duration(3e6) + " | – |"; !strings.Contains(s.Table(), want) {
+	if want := "p50 | " + duration(3e6) + " | not measured |"; !strings.Contains(s.Table(), want) {
 		t.Errorf("no %q in\n%s", want, s.Table())
 	}
 	var b strings.Builder

@@ -39,15 +39,18 @@ func value(metric string, v float64) string {
 	return trim(v)
 }
 
-// show formats several metrics separated by slashes. A metric that was not measured appears as a dash.
+// show formats several metrics separated by slashes. It says so if they were not measured.
 func show(values map[string]float64, metrics ...string) string {
 	cells := make([]string, len(metrics))
 	for i, metric := range metrics {
 		if v, ok := values[metric]; ok {
 			cells[i] = value(metric, v)
 		} else {
-			cells[i] = "–"
+			cells[i] = NotMeasured
 		}
+	}
+	if !slices.ContainsFunc(cells, func(cell string) bool { return cell != NotMeasured }) {
+		return NotMeasured
 	}
 	return strings.Join(cells, " / ")
 }
@@ -117,20 +120,28 @@ func (o *Outcome) plots() []template.HTML {
 		draw("Devices connected", number, false, o.each("connected", blue, func(m *Moment) float64 { return float64(m.Connected) })),
 		draw("Problems a second", number, false, o.count("denied", red), o.count("disconnected", orange), o.count("failed_connects", grey)),
 		draw("CPUs used", number, false, o.server("nodes", blue, func(s *Server) float64 { return s.CPU }),
-			o.each("load tester", grey, func(m *Moment) float64 { return m.OwnCPU })),
-		draw("A write of the nodes' stores", duration, false, o.server("mean", blue, func(s *Server) float64 { return s.StoreBatch })),
+			o.each("load tester", grey, func(m *Moment) float64 { return known(m.OwnCPU) })),
+		draw("A write of the nodes' stores", duration, false, o.server("mean", blue, func(s *Server) float64 { return known(s.StoreBatch) })),
 		draw("Lateness of the load tester", duration, true, o.quantile("timer", "p50", blue), o.quantile("timer", "max", grey)),
 		draw("Memory of the nodes", size, false, o.server("resident", blue, func(s *Server) float64 { return s.Memory }),
-			o.server("without mapped files", orange, func(s *Server) float64 { return s.Private }),
-			o.server("heap", green, func(s *Server) float64 { return s.Heap })),
+			o.server("without mapped files", orange, func(s *Server) float64 { return known(s.Private) }),
+			o.server("heap", green, func(s *Server) float64 { return known(s.Heap) })),
 	}
 	if o.Load > long {
 		all = append(all,
-			draw("Goroutines of the nodes", number, false, o.server("goroutines", blue, func(s *Server) float64 { return s.Goroutines })),
-			draw("Descriptors of the nodes", number, false, o.server("descriptors", blue, func(s *Server) float64 { return s.Descriptors })),
-			draw("Stores on the disk", size, false, o.server("stores", blue, func(s *Server) float64 { return s.Store })))
+			draw("Goroutines of the nodes", number, false, o.server("goroutines", blue, func(s *Server) float64 { return known(s.Goroutines) })),
+			draw("Descriptors of the nodes", number, false, o.server("descriptors", blue, func(s *Server) float64 { return known(s.Descriptors) })),
+			draw("Stores on the disk", size, false, o.server("stores", blue, func(s *Server) float64 { return known(s.Store) })))
 	}
 	return slices.DeleteFunc(all, func(h template.HTML) bool { return h == "" })
+}
+
+// known turns the 0 that stands for a missing value into a gap.
+func known(v float64) float64 {
+	if v == 0 {
+		return math.NaN()
+	}
+	return v
 }
 
 func (o *Outcome) each(name, colour string, of func(*Moment) float64) curve {
@@ -157,12 +168,14 @@ func (o *Outcome) quantile(name, which, colour string) curve {
 }
 
 // server returns the curve of a server metric. It skips the moments without a sample, since the nodes are scraped less
-// often than once a second.
+// often than once a second, and has a gap where a reading has failed.
 func (o *Outcome) server(name, colour string, of func(*Server) float64) curve {
 	c := curve{name: name, colour: colour}
 	for i := range o.Series {
 		if s := o.Series[i].Server; s != nil {
 			c.at, c.values = append(c.at, o.Series[i].T), append(c.values, of(s))
+		} else if o.Series[i].Unread {
+			c.at, c.values = append(c.at, o.Series[i].T), append(c.values, math.NaN())
 		}
 	}
 	return c

@@ -72,7 +72,8 @@ type Population struct {
 // Member holds one node's figures during the load. Sizes and counts are those at its end, and rates are per second.
 type Member struct {
 	Name      string  `json:"name"`
-	Measured  bool    `json:"measured"` // its metrics were read at the start and at the end
+	Measured  bool    `json:"measured"`          // its metrics were read at the start and at the end
+	Problem   string  `json:"problem,omitempty"` // why they were not
 	Sockets   float64 `json:"sockets"`
 	CPU       float64 `json:"cpu"`
 	Memory    float64 `json:"memory"`
@@ -81,12 +82,30 @@ type Member struct {
 	PeerBytes float64 `json:"peerBytes"` // from other nodes
 }
 
+// MarshalJSON leaves out the figures of a member that was not measured.
+func (m Member) MarshalJSON() ([]byte, error) {
+	if !m.Measured {
+		return json.Marshal(map[string]any{"name": m.Name, "measured": false, "problem": m.Problem})
+	}
+	type fields Member
+	return json.Marshal(fields(m))
+}
+
 // Verdict records whether one objective was met.
 type Verdict struct {
 	Objective string  `json:"objective"`
 	Value     float64 `json:"value"`
 	Measured  bool    `json:"measured"`
 	Held      bool    `json:"held"`
+}
+
+// MarshalJSON leaves out a value that was not measured.
+func (v Verdict) MarshalJSON() ([]byte, error) {
+	if !v.Measured {
+		return json.Marshal(map[string]any{"objective": v.Objective, "measured": false, "held": v.Held})
+	}
+	type fields Verdict
+	return json.Marshal(fields(v))
 }
 
 // Fault records a failure injected into a node. Its points in time are seconds since the start of the load.
@@ -142,7 +161,8 @@ type Moment struct {
 	Connected int                          `json:"connected"`
 	Waiting   int                          `json:"waiting,omitempty"` // devices whose login has begun and not ended
 	Server    *Server                      `json:"server,omitempty"`
-	OwnCPU    float64                      `json:"ownCPU"` // CPUs used by the load tester
+	Unread    bool                         `json:"unread,omitempty"` // a reading of the nodes has failed
+	OwnCPU    float64                      `json:"ownCPU"`           // CPUs used by the load tester
 
 	Histograms measure.Histograms `json:"histograms,omitempty"` // written to the file only for one part of a split test
 }
@@ -165,14 +185,14 @@ func Sum(moments []Moment) (Moment, error) {
 type Server struct {
 	CPU        float64 `json:"cpu"` // number of CPUs in use
 	Memory     float64 `json:"memory"`
-	Heap       float64 `json:"heap"`
+	Heap       float64 `json:"heap,omitempty"`
 	Private    float64 `json:"private,omitempty"` // memory excluding mapped files
-	Goroutines float64 `json:"goroutines"`
+	Goroutines float64 `json:"goroutines,omitempty"`
 	Sockets    float64 `json:"sockets"`
 	Deliveries float64 `json:"deliveries"` // states delivered to endpoints per second
 
 	StoreBatch  float64 `json:"storeBatch,omitempty"` // mean duration of a write to the disk
-	Descriptors float64 `json:"descriptors"`
+	Descriptors float64 `json:"descriptors,omitempty"`
 	Store       float64 `json:"store,omitempty"` // bytes on disk; known only for nodes that the load tester started
 }
 

@@ -92,7 +92,7 @@ func TestUnmeasuredValuesAreNotShownAsZero(t *testing.T) {
 	if err := (&Outcome{Format: Format}).WriteHTML(&b); err != nil {
 		t.Fatal(err)
 	}
-	if page := b.String(); !strings.Contains(page, "<b>–</b><span>lost") || !strings.Contains(page, "<b>– / –</b><span>received") {
+	if page := b.String(); !strings.Contains(page, "<b>not measured</b><span>lost") || !strings.Contains(page, "<b>not measured</b><span>received") {
 		t.Errorf("%s", page)
 	}
 }
@@ -179,5 +179,13 @@ func TestScales(t *testing.T) {
 		if got := duration(ns); got != want {
 			t.Errorf("%g ns is %q, want %q", ns, got, want)
 		}
+	}
+}
+
+func TestFailedReadingLeavesAGapInThePlots(t *testing.T) {
+	t.Parallel()
+	o := &Outcome{Series: []Moment{{Server: &Server{CPU: 1}}, {}, {Unread: true}, {Server: &Server{CPU: 2}}}}
+	if got := o.server("", "", func(s *Server) float64 { return s.CPU }).values; len(got) != 3 || !math.IsNaN(got[1]) {
+		t.Errorf("the curve has %v", got)
 	}
 }

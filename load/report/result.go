@@ -15,6 +15,18 @@ const (
 	Invalid = "invalid" // the test did not finish, or the load tester was the limit
 )
 
+// NotMeasured stands for a figure that a test does not have.
+const NotMeasured = "not measured"
+
+// Has reports whether the test has measured a metric.
+func (o *Outcome) Has(metric string) bool {
+	_, ok := o.Values[metric]
+	return ok
+}
+
+// NodesUnread reports whether the nodes' totals are missing although their metrics were asked for.
+func (o *Outcome) NodesUnread() bool { return len(o.Members) > 0 && !o.Has("server.cpu") }
+
 // Conclude sets Result and Passed from Invalid and the verdicts.
 func (o *Outcome) Conclude() {
 	switch {
@@ -40,7 +52,7 @@ func (o *Outcome) Missed() (missed []string) {
 
 func (v Verdict) measured() string {
 	if !v.Measured {
-		return "not measured"
+		return NotMeasured
 	}
 	return Rounded(v.Objective, v.Value, value)
 }

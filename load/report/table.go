@@ -82,7 +82,9 @@ func tableRow(tests []*Outcome) []string {
 				parts = append(parts, value(metric, v))
 			}
 		}
-		if parts == nil {
+		if parts == nil && strings.HasPrefix(c.metrics[0], "server.") && slices.ContainsFunc(tests, (*Outcome).NodesUnread) {
+			parts = []string{NotMeasured}
+		} else if parts == nil {
 			parts = []string{"-"}
 		}
 		cells = append(cells, strings.Join(parts, " / "))

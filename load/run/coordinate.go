@@ -52,10 +52,11 @@ func (r *Run) followLoad() {
 		return
 	}
 	end := time.Now().Add(s.Duration)
-	r.startCounting()
+	warm := time.Now().Add(s.Warmup)
 	r.enter(Load)
-	if s.Warmup > 0 && pause.For(r.ctx, s.Warmup) == nil {
-		r.startCounting()
+	r.countFromNow()
+	if s.Warmup > 0 && pause.For(r.ctx, time.Until(warm)) == nil {
+		r.countFromNow()
 	}
 	_ = pause.For(r.ctx, time.Until(end)) // a test that ends early is measured until then
 	r.series.markEnd()
@@ -78,9 +79,7 @@ func (r *Run) mergeWithNodes(parts []*report.Outcome) (*report.Outcome, error) {
 	if o == nil {
 		return &report.Outcome{Format: report.Format, Scenario: s.Name, About: s.About, Source: s.Source, Seed: s.Seed, Began: r.began}, err
 	}
-	if note := r.metricsNote(); note != "" {
-		o.Notes = append(o.Notes, note)
-	}
+	o.Notes = append(o.Notes, r.metricsNotes()...)
 	if s.Activity.Kind == scenario.KindClosed && o.Bottleneck != nil && o.Bottleneck.Kind == report.LimitUnknown {
 		u := r.utilisation(o)
 		u.tester, u.machine = 0, 0 // the parts have found that they were not the limit

@@ -32,7 +32,7 @@ func (r *Run) load(ctx context.Context, logins, events iter.Seq[scenario.Event])
 	if s.Warmup > 0 {
 		parts = append(parts, func() {
 			if pause.For(ctx, s.Warmup) == nil {
-				r.startCounting()
+				r.countFromNow()
 			}
 		})
 	}

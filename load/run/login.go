@@ -5,9 +5,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"time"
 
+	sdk "rollcall/client"
 	"rollcall/load/identity"
 	"rollcall/load/socket"
 	"rollcall/messages"
@@ -31,6 +33,22 @@ func TryLogin(ctx context.Context, to socket.Target, token string) (user string,
 			"  Use tokens of test accounts: --token-file, or 'id secret account password' in --clients", to.URL, user)
 	}
 	return user, nil
+}
+
+// Whose returns the user whom a node takes a token for.
+func Whose(ctx context.Context, by *http.Client, to socket.Target, token string) (identity.User, error) {
+	var me sdk.Me
+	api, err := sdk.NewAPI(sdk.Config{Server: to.URL, Token: sdk.StaticToken(token), HTTP: by})
+	if err == nil {
+		me, err = api.Me(ctx)
+	}
+	if err == nil {
+		return identity.User{Tenant: me.Tenant, MRI: me.User}, nil
+	}
+	if _, refused := TryLogin(ctx, to, token); refused != nil { // it knows what to advise
+		return identity.User{}, refused
+	}
+	return identity.User{}, fmt.Errorf("%s/v1/me does not say whose token it is: %w", to.URL, err)
 }
 
 func advice(err error, token string) string {

@@ -48,7 +48,15 @@ func merge(parts []*report.Outcome, nodes *report.Outcome, whole bool) (*report.
 		return nil, err
 	}
 	setLatencies(o, sum)
-	if setCosts(o); first.Part.Views { // as in a test that is not split
+	for _, name := range ofEveryPart {
+		if slices.ContainsFunc(parts, func(p *report.Outcome) bool { return !p.Has(name) }) {
+			delete(o.Values, name)
+		}
+	}
+	if whole { // otherwise the nodes have also worked for a part whose work is not known
+		setCosts(o)
+	}
+	if first.Part.Views { // as in a test that is not split
 		delete(o.Values, "server.cpu_per_delivery")
 		delete(o.Values, "tester.cpu_per_delivery")
 	}
@@ -101,6 +109,9 @@ func checkParts(parts []*report.Outcome) error {
 var summed = append(measure.Counters(),
 	"lost", "unanswered", "published.rate", "answered.rate", "delivered.rate", "ready.rate", "tester.cpu", "tester.memory")
 
+// ofEveryPart lists the summed metrics that are unknown, and not 0, in a part that lacks them.
+var ofEveryPart = []string{"unanswered", "tester.cpu", "tester.memory"}
+
 // common lists the nodes' metrics that are not added up, because every part with --admin measures the same values.
 var common = []string{"server.cpu", "server.memory", "server.memory_per_socket", "server.store_batch"}
 
@@ -116,7 +127,7 @@ func addPart(o, p *report.Outcome) {
 			o.Values[name] = max(o.Values[name], v)
 		}
 	}
-	if len(p.Members) > len(o.Members) {
+	if o.Members == nil || measured(p.Members) > measured(o.Members) {
 		o.Members = p.Members
 	}
 	for code, n := range p.Codes {
@@ -136,6 +147,15 @@ func addPart(o, p *report.Outcome) {
 	if b := p.Bottleneck; b != nil && (o.Bottleneck == nil || o.Bottleneck.Kind == report.LimitUnknown || b.Kind == report.LimitTester) {
 		o.Bottleneck = &report.Bottleneck{Kind: b.Kind, Evidence: fmt.Sprintf("Part %s: %s", p.Part, b.Evidence)}
 	}
+}
+
+func measured(members []report.Member) (n int) {
+	for _, m := range members {
+		if m.Measured {
+			n++
+		}
+	}
+	return n
 }
 
 // setCosts divides CPU time by the work of all parts.
@@ -198,6 +218,7 @@ func mergeSeries(o *report.Outcome, parts []*report.Outcome) error {
 		m.T, m.Seconds, m.Connected, m.Histograms = float64(n+1)*length, length, connected, nil
 		for _, x := range seconds[n] {
 			m.Phase, m.Server = cmp.Or(m.Phase, x.Phase), cmp.Or(m.Server, x.Server)
+			m.Unread = m.Server == nil && (m.Unread || x.Unread)
 			m.Waiting += x.Waiting
 			m.OwnCPU += x.OwnCPU * x.Seconds / length
 		}

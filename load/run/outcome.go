@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
+	"rollcall/load/identity"
 	"rollcall/load/measure"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
@@ -50,6 +50,7 @@ func (r *Run) figures(waited bool) *report.Outcome {
 	o.Load = r.series.totals.Seconds
 	r.rates(o)
 	r.server(o)
+	o.Notes = r.metricsNotes()
 	if kind := r.cfg.Scenario.Activity.Kind; waited && (kind == scenario.KindClosed || kind == scenario.KindRamp) {
 		o.Bottleneck = r.utilisation(o).bottleneck()
 	}
@@ -108,29 +109,45 @@ func (r *Run) timedSeries() []report.Moment {
 
 // members returns each node's figures, with its admin listener as its name.
 func (r *Run) members(seconds float64) (all []report.Member) {
-	for i, to := range r.series.nodes[1] {
-		from, m := r.series.nodes[0][i], report.Member{Name: r.cfg.Admins[i]}
-		if m.Measured = from.Memory > 0 && to.Memory > 0 && seconds > 0; m.Measured {
-			m.Sockets, m.Memory, m.Watched, m.CPU = to.Sockets, to.Memory, to.Watched, (to.CPU-from.CPU)/seconds
-			m.Messages, m.PeerBytes = (to.Received-from.Received)/seconds, (to.ReceivedBytes-from.ReceivedBytes)/seconds
+	for i, to := range r.series.to {
+		m := report.Member{Name: r.cfg.Admins[i]}
+		if u, err := to.Since(r.series.from[i]); err != nil {
+			m.Problem = err.Error()
+		} else if seconds > 0 {
+			m.Measured = true
+			m.Sockets, m.Memory, m.Watched, m.CPU = u.Sockets, u.Memory, u.Watched, u.CPU/seconds
+			m.Messages, m.PeerBytes = u.Received/seconds, u.ReceivedBytes/seconds
 		}
 		all = append(all, m)
 	}
 	return all
 }
 
-func (r *Run) metricsNote() string {
-	if r.series.failed == nil || len(r.cfg.Admins) == 0 {
-		return ""
+// metricsNotes says what the readings of the nodes have missed of the load that has just ended.
+func (r *Run) metricsNotes() (notes []string) {
+	s := &r.series
+	if len(s.to) == 0 {
+		return nil
 	}
-	return fmt.Sprintf("The node's metrics could not be read all the time: %s.", strings.ReplaceAll(r.series.failed.Error(), "\n", "; "))
+	_, used, err := usageBetween(s.from, s.to)
+	if err != nil {
+		return []string{fmt.Sprintf("The nodes' totals are not measured: %s.", err)}
+	}
+	if used.Restarts > 0 {
+		notes = append(notes, "The nodes' CPU lacks what a node used between its last reading and its restart, which is about two seconds' worth.")
+	}
+	if s.gaps > 0 {
+		notes = append(notes, fmt.Sprintf("Of the readings of the nodes during the load, %d failed. The plots and the peak of memory lack them. "+
+			"The first cause was: %s.", s.gaps, s.gap))
+	}
+	return notes
 }
 
 func (c *Config) crowd() report.Population {
 	people := c.People
 	p := report.Population{
 		Users: people.Config.Users, Scale: c.Scenario.Scaled, Stored: people.Config.Stored, Devices: len(people.Devices),
-		Tenants: people.Config.Tenants, Most: int(slices.Max(people.Whole().Observers())),
+		Tenants: len(identity.Tenants(c.Identity.Users())), Most: int(slices.Max(people.Whole().Observers())),
 	}
 	_, p.Pairs = people.Pairs()
 	p.Endpoints, _ = people.Hosted()
@@ -164,39 +181,39 @@ func (r *Run) server(o *report.Outcome) {
 		o.Values["tester.cpu"], o.Values["tester.memory"] = used.own/o.Load, r.series.memory
 	}
 	o.Members = r.members(o.Load)
-	from, to := r.series.from, r.series.to
-	// Only the load tester's own nodes are known to be down when they do not answer.
-	missing := r.cfg.Fleet == nil && slices.ContainsFunc(o.Members, func(m report.Member) bool { return !m.Measured })
-	if from.Memory == 0 || to.Memory == 0 || o.Load <= 0 || missing {
+	_, nodes, err := usageBetween(r.series.from, r.series.to)
+	if err != nil || o.Load <= 0 {
 		return
 	}
-	o.Values["server.cpu"] = (to.CPU - from.CPU) / o.Load
+	o.Values["server.cpu"] = nodes.CPU / o.Load
 	if r.cpuPerLogin > 0 {
 		o.Values["server.cpu_per_login"] = r.cpuPerLogin * float64(time.Second)
 	}
-	if took := storeBatch(from, to); took > 0 {
+	if took := storeBatch(nodes); took > 0 {
 		o.Values["server.store_batch"] = took
 	}
 	if r.cfg.Fleet != nil && used.machine > 0 {
-		o.Values["others.cpu"] = max(used.machine-used.own-(to.CPU-from.CPU), 0) / o.Load
+		o.Values["others.cpu"] = max(used.machine-used.own-nodes.CPU, 0) / o.Load
 	}
 	if live := r.series.live; live[0].Heap > 0 && live[1].Sockets > 0 {
 		o.Values["server.live_per_socket"] = (live[1].Heap + live[1].Stack - live[0].Heap - live[0].Stack) / live[1].Sockets
 	}
 	if n := o.Values["answered.rate"] * o.Load; n > 0 {
-		o.Values["server.cpu_per_publish"] = (to.CPU - from.CPU) / n * float64(time.Second)
+		o.Values["server.cpu_per_publish"] = nodes.CPU / n * float64(time.Second)
 		if written := r.series.written[1] - r.series.written[0]; written > 0 {
 			o.Values["server.written_per_publish"] = written / n
 		}
 	}
-	o.Values["server.memory"] = max(r.series.peak, to.Memory)
-	if to.Sockets > 0 {
-		o.Values["server.memory_per_socket"] = to.Memory / to.Sockets
+	o.Values["server.memory"] = max(r.series.peak, nodes.Memory)
+	if nodes.Sockets > 0 {
+		o.Values["server.memory_per_socket"] = nodes.Memory / nodes.Sockets
 	}
-	n := to.Deliveries - from.Deliveries + r.series.virtualDeliveries[1] - r.series.virtualDeliveries[0]
+	n := nodes.Deliveries + r.series.virtualDeliveries[1] - r.series.virtualDeliveries[0]
 	if n > 0 && r.company == nil && r.crowd == nil { // the nodes do not count the frames of groups and rooms as deliveries
-		o.Values["server.cpu_per_delivery"] = (to.CPU - from.CPU) / n * float64(time.Second)
-		o.Values["tester.cpu_per_delivery"] = used.own / n * float64(time.Second)
+		o.Values["server.cpu_per_delivery"] = nodes.CPU / n * float64(time.Second)
+		if used.own > 0 { // it is known only on Linux
+			o.Values["tester.cpu_per_delivery"] = used.own / n * float64(time.Second)
+		}
 	}
 }
 
@@ -232,9 +249,6 @@ func (r *Run) note(o *report.Outcome) {
 	}
 	if own := o.Values["tester.cpu"]; own > 0 {
 		say("The load tester used %.2f CPUs and %.0f MiB.%s", own, o.Values["tester.memory"]/(1<<20), gatewayNote(o))
-	}
-	if note := r.metricsNote(); note != "" {
-		say("%s", note)
 	}
 	if len(o.Trends) > 0 && o.Load < shortOfGrowth && r.cfg.judgesGrowth() {
 		say("Growth was judged over %.0f minutes. A store's write buffer fills for ten minutes at 60 publishes a second, and memory "+

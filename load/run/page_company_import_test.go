@@ -16,7 +16,8 @@ func TestImportWaitsForANodeThatImportsAnotherFile(t *testing.T) {
 		}
 	}))
 	defer node.Close()
-	if err := send(t.Context(), http.MethodPost, node.URL, "", []byte("id\n")); err != nil || requests.Load() != 2 {
+	d := directories{by: node.Client(), admin: node.URL}
+	if err := d.send(t.Context(), http.MethodPost, "/import", []byte("id\n"), nil); err != nil || requests.Load() != 2 {
 		t.Errorf("got %v after %d requests", err, requests.Load())
 	}
 }

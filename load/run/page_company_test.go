@@ -14,10 +14,10 @@ func TestImportUsesTheAdminToken(t *testing.T) {
 		}
 	}))
 	defer admin.Close()
-	if err := company(3, 3).Import(t.Context(), admin.URL, "secret"); err != nil {
+	if err := company(3, 3).fill(t.Context(), directories{http.DefaultClient, admin.URL, "secret"}); err != nil {
 		t.Errorf("with the token: %v", err)
 	}
-	if err := company(3, 3).Import(t.Context(), admin.URL, ""); err == nil || !strings.Contains(err.Error(), "a token is needed") {
+	if err := company(3, 3).fill(t.Context(), directories{http.DefaultClient, admin.URL, ""}); err == nil || !strings.Contains(err.Error(), "a token is needed") {
 		t.Errorf("without the token: %v, want the node's reason", err)
 	}
 }

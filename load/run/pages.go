@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"rollcall/load/identity"
 	"rollcall/load/measure"
 	"rollcall/load/socket"
 	"rollcall/messages"
@@ -32,14 +32,13 @@ func (c *Config) company() *Company {
 	return NewCompany(c.Identity.Users()[:c.People.Config.Users], c.People.Config.Team)
 }
 
-func (c *Config) firstAdmin() string { return strings.TrimRight(c.Admins[0], "/") }
-
 // RemoveDirectory deletes the directory that a test has imported for its pages. It does nothing without pages or Admins.
 func RemoveDirectory(ctx context.Context, cfg Config) error {
-	if company := cfg.company(); company != nil && len(cfg.Admins) > 0 {
-		return company.Remove(ctx, cfg.firstAdmin(), cfg.AdminToken)
+	company := cfg.company()
+	if company == nil || len(cfg.Admins) == 0 {
+		return nil
 	}
-	return nil
+	return cfg.changeDirectories(ctx, company, func(d directories) error { return company.turn(ctx, d, "remove", false) })
 }
 
 // importDirectory gives the nodes the directory that the pages watch.
@@ -50,7 +49,19 @@ func (r *Run) importDirectory(ctx context.Context) error {
 	case len(r.cfg.Admins) == 0:
 		return errors.New("pages need the nodes' admin listener, to import a directory")
 	}
-	return r.company.Import(ctx, r.cfg.firstAdmin(), r.cfg.AdminToken)
+	return r.cfg.changeDirectories(ctx, r.company, func(d directories) error { return r.company.fill(ctx, d) })
+}
+
+// changeDirectories calls change, unless that would destroy a real directory. Only a test issuer's tenants are surely the test's own.
+func (c *Config) changeDirectories(ctx context.Context, company *Company, change func(directories) error) error {
+	d := c.directories(ctx)
+	defer d.by.CloseIdleConnections()
+	if _, own := c.Identity.(*identity.Issuer); !own {
+		if err := company.checkUnused(ctx, d); err != nil {
+			return err
+		}
+	}
+	return change(d)
 }
 
 // watchGroups sends a page's watches, which end with each connection. c.mu must be held.

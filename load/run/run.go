@@ -287,22 +287,28 @@ func (r *Run) play(ctx context.Context) error {
 
 // logIn plays the logins that precede the load, and measures what they cost the nodes.
 func (r *Run) logIn(ctx context.Context, logins iter.Seq[scenario.Event]) error {
-	before, unread := r.meter.Read(ctx)
+	before := r.readNodes(ctx)
 	r.drive(ctx, time.Now(), logins)
 	if err := r.gathered(ctx); err != nil {
 		return err
 	}
 	// The nodes also serve the logins of other parts.
-	if after, err := r.meter.Read(ctx); err == nil && unread == nil && !r.cfg.isPart() {
-		r.cpuPerLogin = (after.CPU - before.CPU) / float64(max(r.arrivals.Load(), 1))
+	if _, used, err := usageBetween(before, r.readNodes(ctx)); err == nil && !r.cfg.isPart() {
+		r.cpuPerLogin = used.CPU / float64(max(r.arrivals.Load(), 1))
 	}
 	return nil
 }
 
-// startCounting resets the counters and histograms.
+// startCounting begins the measured time before a load. The wait for the nodes' metrics is no part of it.
 func (r *Run) startCounting() {
-	r.recorder.Restart(time.Now())
+	r.series.markNodes()
 	r.series.mark()
+}
+
+// countFromNow begins the measured time during a load, which does not wait for the nodes' metrics.
+func (r *Run) countFromNow() {
+	r.series.mark()
+	r.series.markNodes()
 }
 
 // readLiveMemory samples the memory of the nodes that the load tester started, after a garbage collection. If a node

@@ -3,6 +3,7 @@ package run
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -23,22 +24,20 @@ type series struct {
 	entered           time.Time
 	loaded            time.Time // when the load began; zero before
 	moments           []report.Moment
-	at                []time.Time    // the time of each entry of moments
-	server            target.Sample  // the latest sample of the nodes' metrics
-	latest            *report.Server // figures from the last two samples; nil until there are two
-	taken             time.Time
-	failed            error // why the nodes' metrics could not be read
-	from              target.Sample
-	to                target.Sample
-	nodes             [2][]target.Sample // each node's sample at the start and at the end of the load
-	loading           bool               // the current second overlaps the load phase
-	totals            measure.Totals     // the recorder's totals at the end of the load
-	virtualDeliveries [2]float64         // deliveries to virtual endpoints, at the start and end of the load
-	used              [2]usage           // CPU time at the start and end of the load
-	written           [2]float64         // bytes that own nodes have written to disks, at the start and end of the load
-	live              [2]target.Sample   // memory after garbage collection, before the logins and after the load
-	memory            float64            // the load tester's memory at the end of the load
-	peak              float64            // the nodes' highest memory use during the load
+	at                []time.Time      // the time of each entry of moments
+	latest            *report.Server   // figures from the last two readings of the nodes; nil if there are none
+	unread            bool             // the last reading has failed
+	gaps              int              // the failed readings since the start of the load
+	gap               error            // the cause of the first of them
+	from, to          []target.Reading // the nodes at the start and at the end of the load
+	loading           bool             // the current second overlaps the load phase
+	totals            measure.Totals   // the recorder's totals at the end of the load
+	virtualDeliveries [2]float64       // deliveries to virtual endpoints, at the start and end of the load
+	used              [2]usage         // CPU time at the start and end of the load
+	written           [2]float64       // bytes that own nodes have written to disks, at the start and end of the load
+	live              [2]target.Sample // memory after garbage collection, before the logins and after the load
+	memory            float64          // the load tester's memory at the end of the load
+	peak              float64          // the nodes' highest memory use during the load
 }
 
 // usage is the CPU time in seconds used by the load tester and by the whole machine.
@@ -64,6 +63,28 @@ func (r *Run) written() float64 {
 // scrapeEvery is the interval between reads of the nodes' metrics. Each read costs a node a few milliseconds.
 const scrapeEvery = 2 * time.Second
 
+// readNodes reads the nodes at one end of the load or the logins. An answer that came much later would be of another time.
+func (r *Run) readNodes(ctx context.Context) []target.Reading {
+	return r.meter.Read(ctx, min(max(r.cfg.length(Load)/10, scrapeEvery), 2*scrapeEvery))
+}
+
+// usageBetween returns what each node, and what all together, have done between two readings. It fails if that is not known of one.
+func usageBetween(from, to []target.Reading) (each []target.Usage, sum target.Usage, err error) {
+	if len(from) == 0 || len(to) == 0 {
+		return nil, sum, errors.New("no metrics were read")
+	}
+	for i := range to {
+		u, err := to[i].Since(from[i])
+		if err != nil {
+			return nil, target.Usage{}, err
+		}
+		each = append(each, u)
+		sum.Add(u.Sample)
+		sum.Restarts += u.Restarts
+	}
+	return each, sum, nil
+}
+
 func (s *series) begin(r *Run, ctx context.Context) {
 	s.mu.Lock()
 	s.run, s.entered = r, time.Now()
@@ -82,34 +103,36 @@ func (s *series) enter(p Phase) {
 	s.phase, s.entered, s.loading = p, time.Now(), s.loading || p == Load
 }
 
-// mark samples the nodes' metrics and the CPU time at the start of the load. markEnd does the same at its end.
+// markNodes reads the nodes at the start of the load.
+func (s *series) markNodes() {
+	nodes := s.run.readNodes(s.run.ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.from, s.gaps, s.gap = nodes, 0, nil
+}
+
+// mark resets the counters and histograms at the start of the load, and samples what this machine has used.
 func (s *series) mark() {
-	sample, err := s.run.meter.Read(s.run.ctx)
+	s.run.recorder.Restart(time.Now())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.loaded.IsZero() { // otherwise this is the end of the warm-up
 		s.loaded = time.Now()
 	}
-	if s.failed = err; err == nil { // a sample that lacks some nodes cannot serve as the baseline
-		s.from = sample
-	}
-	s.nodes[0] = s.run.meter.Nodes()
 	s.used[0], _ = usageNow()
 	s.written[0] = s.run.written()
 	s.virtualDeliveries[0] = float64(s.run.virtualDeliveries.Load())
 }
 
+// markEnd samples everything at the end of the load.
 func (s *series) markEnd() {
 	totals := s.run.recorder.Total(time.Now())
 	used, memory := usageNow()
 	written := s.run.written()
-	sample, err := s.run.meter.Read(context.WithoutCancel(s.run.ctx))
+	nodes := s.run.readNodes(context.WithoutCancel(s.run.ctx))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.totals, s.to, s.nodes[1] = totals, sample, s.run.meter.Nodes()
-	if err != nil {
-		s.failed = err
-	}
+	s.totals, s.to = totals, nodes
 	s.used[1], s.memory, s.written[1] = used, memory, written
 	s.virtualDeliveries[1] = float64(s.run.virtualDeliveries.Load())
 }
@@ -121,48 +144,55 @@ func (s *series) setLive(at int, sample target.Sample) {
 }
 
 func (s *series) scrape(ctx context.Context) {
-	tick := time.NewTicker(scrapeEvery)
-	defer tick.Stop()
-	for {
-		sample, _ := s.run.meter.Read(ctx) // a node that is down must not hide the others
+	good := s.run.meter.Read(ctx, scrapeEvery)
+	for pause.For(ctx, scrapeEvery) == nil {
+		now := s.run.meter.Read(ctx, scrapeEvery)
 		if ctx.Err() != nil {
 			return
 		}
-		s.took(sample, s.run.meter.CPU(), time.Now())
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
+		each, sum, err := usageBetween(good, now)
+		s.took(each, sum, err)
+		for i := range now {
+			if now[i].Err == nil {
+				good[i] = now[i]
+			}
 		}
 	}
 }
 
-// took attaches a sample of the nodes' metrics to the latest interval, with rates computed since the previous sample.
-func (s *series) took(now target.Sample, cpu float64, at time.Time) {
+// took attaches what the nodes have done since their last good reading to the latest interval, or marks it as unread.
+func (s *series) took(each []target.Usage, sum target.Usage, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before, since := s.server, at.Sub(s.taken).Seconds()
-	s.server, s.taken = now, at
-	if s.phase == Load {
-		s.peak = max(s.peak, now.Memory)
+	s.latest, s.unread = nil, err != nil
+	if err == nil {
+		s.latest = &report.Server{
+			Memory: sum.Memory, Heap: sum.Heap, Private: sum.Taken - sum.Returned, Goroutines: sum.Goroutines, Sockets: sum.Sockets,
+			Descriptors: sum.Descriptors, Store: sum.Store, StoreBatch: storeBatch(sum),
+		}
+		for _, u := range each { // a busy node answers later than the others
+			s.latest.CPU += u.CPU / u.Seconds
+			s.latest.Deliveries += u.Deliveries / u.Seconds
+		}
 	}
-	if before.CPU == 0 || since <= 0 || len(s.moments) == 0 {
-		return
+	if s.phase == Load && err == nil {
+		s.peak = max(s.peak, sum.Memory)
+	} else if s.phase == Load {
+		s.gaps++
+		s.gap = cmp.Or(s.gap, err)
 	}
-	s.latest = &report.Server{
-		CPU: cpu, Memory: now.Memory, Heap: now.Heap, Private: now.Taken - now.Returned,
-		Goroutines: now.Goroutines, Sockets: now.Sockets, Deliveries: max(now.Deliveries-before.Deliveries, 0) / since,
-		Descriptors: now.Descriptors, Store: now.Store, StoreBatch: storeBatch(before, now),
+	if len(s.moments) > 0 {
+		m := &s.moments[len(s.moments)-1]
+		m.Server, m.Unread = s.latest, s.unread
 	}
-	s.moments[len(s.moments)-1].Server = s.latest
 }
 
 // mostMoments limits the samples of one load. In a load longer than an hour, each covers more than a second.
 const mostMoments = 3600
 
-// storeBatch returns the mean duration of a store write between two samples, in nanoseconds.
-func storeBatch(from, to target.Sample) float64 {
-	return max(to.StoreSeconds-from.StoreSeconds, 0) / max(to.StoreBatches-from.StoreBatches, 1) * float64(time.Second)
+// storeBatch returns the mean duration of a store write, in nanoseconds.
+func storeBatch(u target.Usage) float64 {
+	return u.StoreSeconds / max(u.StoreBatches, 1) * float64(time.Second)
 }
 
 func momentLength(load time.Duration) time.Duration { return max(time.Second, load/mostMoments) }
@@ -206,7 +236,8 @@ func (s *series) moment(now time.Time, cpuBefore float64, last bool) (cpu float6
 		Moment: m, Phase: s.phase, Elapsed: now.Sub(s.entered), Length: s.run.cfg.length(s.phase),
 		Connected: m.Connected, Devices: len(s.run.clients), Behind: int(s.run.behind.Load()), Faults: s.run.faults.descriptions(),
 	}
-	progress.Server, progress.Histograms, progress.Last = s.latest, p.Histograms, last
+	progress.Server, progress.Unread = s.latest, s.unread
+	progress.Histograms, progress.Last = p.Histograms, last
 	s.mu.Unlock()
 	if s.run.cfg.Progress != nil {
 		s.run.cfg.Progress(progress)
@@ -286,11 +317,11 @@ func reading(m *report.Moment, metric string) (v float64, ok bool) {
 	case "server.private":
 		return s.Private, s.Private > 0
 	case "server.heap":
-		return s.Heap, true
+		return s.Heap, s.Heap > 0
 	case "server.goroutines":
-		return s.Goroutines, true
+		return s.Goroutines, s.Goroutines > 0
 	case "server.descriptors":
-		return s.Descriptors, true
+		return s.Descriptors, s.Descriptors > 0
 	}
 	return s.Store, s.Store > 0
 }

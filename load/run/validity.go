@@ -105,18 +105,18 @@ func (r *Run) utilisation(o *report.Outcome) utilisation {
 	if slices.ContainsFunc(r.cfg.Targets, socket.Target.Loopback) {
 		u.machine = s.used[1].less(s.used[0]).machine / seconds / float64(runtime.NumCPU())
 	}
-	if _, measured := o.Values["server.cpu"]; !measured || s.failed != nil {
+	each, sum, err := usageBetween(s.from, s.to)
+	if err != nil {
 		return u
 	}
 	u.metered = true
-	u.inside = (s.to.CommitSeconds - s.from.CommitSeconds) / max(s.to.Commits-s.from.Commits, 1) * float64(time.Second)
-	for i, to := range s.nodes[1] {
-		from := s.nodes[0][i]
-		if to.CPUs > 0 {
-			u.node = max(u.node, (to.CPU-from.CPU)/seconds/to.CPUs)
+	u.inside = sum.CommitSeconds / max(sum.Commits, 1) * float64(time.Second)
+	for _, node := range each {
+		if node.CPUs > 0 {
+			u.node = max(u.node, node.CPU/seconds/node.CPUs)
 		}
-		if busy := (to.StoreSeconds - from.StoreSeconds) / seconds; busy > u.store {
-			u.store, u.batch = busy, storeBatch(from, to)
+		if busy := node.StoreSeconds / seconds; busy > u.store {
+			u.store, u.batch = busy, storeBatch(node)
 		}
 	}
 	return u
@@ -161,10 +161,13 @@ func (u utilisation) nodes() string {
 
 func (u utilisation) bottleneck() *report.Bottleneck {
 	text := fmt.Sprintf("The load tester used %.0f %% of its CPUs, and its timer was %s late on average.", 100*u.tester, rounded(u.late))
+	if u.tester == 0 { // it is known only on Linux
+		text = fmt.Sprintf("The load tester's timer was %s late on average.", rounded(u.late))
+	}
 	if u.metered {
 		text += " " + u.nodes()
 	} else {
-		text += " The nodes' metrics were not read: that takes --admin."
+		text += " The nodes were not measured: that takes --admin, and their metrics at both ends of the load."
 	}
 	if u.machine > 0 {
 		text += fmt.Sprintf(" The machine that they share was %.0f %% busy.", 100*min(u.machine, 1))

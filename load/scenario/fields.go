@@ -7,10 +7,11 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Upper limits of a scenario's users and durations.
+// Upper limits of a scenario's users, tenants and durations.
 const (
-	mostUsers = 10_000_000
-	longest   = 24 * time.Hour
+	mostUsers   = 10_000_000
+	mostTenants = 10_000 // as many as can have a directory
+	longest     = 24 * time.Hour
 )
 
 // scenario returns the parsers for the top-level fields of a scenario file.
@@ -71,7 +72,7 @@ func (p *parser) scenario(s *Scenario) fields {
 func (p *parser) population(c *PeopleConfig) fields {
 	return fields{
 		"users":      p.integer(&c.Users, 2, mostUsers),
-		"tenants":    p.integer(&c.Tenants, 1, 1000),
+		"tenants":    p.integer(&c.Tenants, 1, mostTenants),
 		"even":       p.boolean(&c.Even),
 		"foreign":    p.number(&c.Foreign, 0, 1),
 		"team":       p.integer(&c.Team, 1, 100),

@@ -130,12 +130,30 @@ func source(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 
 
 // Generate creates a population from a seed. c must have passed Check.
 func Generate(c PeopleConfig, seed uint64) *People {
-	p := &People{Config: c, Seed: seed, Tenant: tenants(c.Users, c.Tenants)}
+	tenant := tenants(c.Users, c.Tenants)
 	if c.Even {
-		for u := range p.Tenant {
-			p.Tenant[u] = int32(u * c.Tenants / c.Users)
+		for u := range tenant {
+			tenant[u] = int32(u * c.Tenants / c.Users)
 		}
 	}
+	return generate(c, seed, tenant)
+}
+
+// InTenants returns the population that p would be if its users had these tenants, whose numbers must ascend from 0.
+func (p *People) InTenants(tenant []int32) *People {
+	if slices.Equal(tenant, p.Tenant) {
+		return p
+	}
+	c := p.Config
+	c.Tenants = int(tenant[len(tenant)-1]) + 1
+	if c.Tenants == 1 {
+		c.Foreign = 0
+	}
+	return generate(c, p.Seed, tenant).Split(p.Part)
+}
+
+func generate(c PeopleConfig, seed uint64, tenant []int32) *People {
+	p := &People{Config: c, Seed: seed, Tenant: tenant}
 	p.Pages = make([]bool, c.Users)
 	for _, u := range sample(source(seed, streamPages), c.Users, c.Pages) {
 		p.Pages[u] = true

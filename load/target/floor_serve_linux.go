@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/netip"
 	"sync/atomic"
@@ -21,7 +22,7 @@ import (
 // It implements only the part of the native protocol that the load tester needs, with raw system calls and pre-encoded
 // frames. It checks no tokens or permissions, stores nothing, never resends, and ignores acknowledgements.
 
-// server forwards each publish to its watchers. All fields but the atomic counters belong to the event loop's
+// server forwards each publish to its watchers. All fields but started and the atomic counters belong to the event loop's
 // goroutine.
 type server struct {
 	listener, poll int
@@ -30,13 +31,14 @@ type server struct {
 	dirty          []*conn // connections with pending output
 	version        uint64
 	in             []byte
+	started        time.Time // never changed
 
 	sockets, deliveries atomic.Int64
 }
 
 // ServeFloor serves clients on listen and metrics on admin until ctx ends. Both addresses are host:port.
 func ServeFloor(ctx context.Context, listen, admin string) error {
-	s := &server{conns: map[int]*conn{}, users: map[string]*user{}, version: 1, in: make([]byte, readSize)}
+	s := &server{conns: map[int]*conn{}, users: map[string]*user{}, version: 1, in: make([]byte, readSize), started: time.Now()}
 	if err := s.listen(listen); err != nil {
 		return fmt.Errorf("floor: %w", err)
 	}
@@ -156,6 +158,9 @@ func (s *server) metrics(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	cpu, memory := OwnUsage()
-	_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %f\nprocess_resident_memory_bytes %.0f\nrollcall_sockets %d\nrollcall_deliveries_total %d\n",
-		cpu, memory, s.sockets.Load(), s.deliveries.Load()) // best effort
+	sample := Sample{
+		Started: float64(s.started.Unix()), CPU: cpu, Memory: memory, CPUs: 1, // it has one thread
+		Sockets: float64(s.sockets.Load()), Deliveries: float64(s.deliveries.Load()),
+	}
+	_, _ = io.WriteString(w, sample.Text()) // best effort
 }

@@ -3,140 +3,166 @@ package target
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"sync"
-	"sync/atomic"
+	"syscall"
 	"time"
+
+	"rollcall/internal/pause"
 )
 
-// Meter reads the metrics of several nodes repeatedly and adds them up. Counters carry over when a node restarts. While
-// a node does not answer, its counters keep their last values and its gauges are zero.
+// Meter reads the metrics of several nodes repeatedly. It refuses an answer that contradicts the node's last good one, and
+// never puts another value in its place. It is safe for concurrent use.
 type Meter struct {
 	admins []string
-	stores []string      // data directories whose size is added to each sample
-	reads  atomic.Uint64 // number of completed reads
+	stores []string
 
-	mu   sync.Mutex
-	last []Sample  // per node: the last sample of its current process
-	past []Sample  // per node: the summed counters of its earlier processes
-	cpu  []cpuRate // per node
+	mu    sync.Mutex
+	nodes []history
 }
 
-// cpuRate is a node's CPU use between two scrapes. Each node has its own timestamps, because a busy node may answer
-// seconds after the others.
-type cpuRate struct {
-	cpus float64
-	used float64 // CPU seconds used by the node, across restarts
-	at   time.Time
+// history is what a Meter keeps of a node.
+type history struct {
+	last     Sample    // its last good answer
+	asked    time.Time // when that was asked for; zero before the first
+	past     Sample    // the counters of its earlier processes
+	restarts int
 }
 
-// update records a node's total CPU seconds at a time. It ignores a sample less than a second after the previous one,
-// which would give an imprecise rate.
-func (r *cpuRate) update(used float64, at time.Time) {
-	if r.at.IsZero() {
-		r.used, r.at = used, at
-	} else if elapsed := at.Sub(r.at); elapsed >= time.Second {
-		*r = cpuRate{max(used-r.used, 0) / elapsed.Seconds(), used, at}
+// Reading is the result of asking one node. If it has failed, it has only Err.
+type Reading struct {
+	Err error
+
+	sample   Sample // the counters include those of the node's earlier processes
+	at       time.Time
+	restarts int
+	own      bool
+}
+
+// Usage is what a node has done between two readings.
+type Usage struct {
+	Sample           // the counters have their gain, and the gauges their later value
+	Seconds  float64 // between the readings
+	Restarts int     // what each earlier process did after its last reading is missing
+}
+
+// errRestarted is the reason why a running node has no Usage. Nobody knows what its last process has done in the end.
+var errRestarted = errors.New("the node has restarted")
+
+// Since returns what the node has done since an earlier reading. It fails if one of the readings has.
+func (r Reading) Since(earlier Reading) (Usage, error) {
+	switch {
+	case earlier.Err != nil:
+		return Usage{}, earlier.Err
+	case r.Err != nil:
+		return Usage{}, r.Err
+	case r.restarts != earlier.restarts && !r.own:
+		return Usage{}, errRestarted
 	}
+	return Usage{r.sample.since(earlier.sample), r.at.Sub(earlier.at).Seconds(), r.restarts - earlier.restarts}, nil
 }
 
-// CPU returns the number of CPUs that the answering nodes used before the last Read.
-func (m *Meter) CPU() (cpus float64) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, r := range m.cpu {
-		cpus += r.cpus
-	}
-	return cpus
-}
-
-// NewMeter returns a Meter for the nodes with the given admin URLs. stores lists their data directories and may be
-// empty.
+// NewMeter returns a Meter for the nodes with the given admin URLs. Only for the load tester's own nodes, stores has their
+// data directories. Those nodes are known to be down when they refuse a connection, and are measured across their restarts.
 func NewMeter(admins, stores []string) *Meter {
-	n := len(admins)
-	return &Meter{admins: admins, stores: stores, last: make([]Sample, n), past: make([]Sample, n), cpu: make([]cpuRate, n)}
+	return &Meter{admins: admins, stores: stores, nodes: make([]history, len(admins))}
 }
 
-// askTime is the timeout of a scrape. A paused node accepts connections but never answers.
-const askTime = 4 * time.Second
+const (
+	readTries = 3
+	readPause = 100 * time.Millisecond
+)
 
-// Read returns the sum of the nodes' current metrics. The sum is usable even with an error: nodes that did not answer
-// contribute their last counters.
-func (m *Meter) Read(ctx context.Context) (Sample, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+// Read returns a reading for each node. It asks again after a bad answer, and takes none that comes later than within.
+func (m *Meter) Read(ctx context.Context, within time.Duration) []Reading {
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	fresh, errs := make([]Sample, len(m.admins)), make([]error, len(m.admins))
-	answered := make([]time.Time, len(m.admins))
-	before := m.reads.Load()
+	all := make([]Reading, len(m.admins))
 	var asking sync.WaitGroup
-	for i, admin := range m.admins {
+	for i := range all {
 		asking.Go(func() {
-			errs[i] = scrape(ctx, admin, &fresh[i])
-			answered[i] = time.Now()
+			all[i] = m.read(ctx, i)
+			for try := 1; all[i].Err != nil && try < readTries && pause.For(ctx, readPause) == nil; try++ {
+				all[i] = m.read(ctx, i)
+			}
 		})
 	}
 	asking.Wait()
-	sum := m.add(fresh, errs, answered, before)
-	for _, dir := range m.stores {
-		sum.Store += sizeOf(dir)
-	}
-	return sum, errors.Join(errs...)
+	return all
 }
 
-// add stores each node's new sample and returns the sum. The last argument is m.reads at the start of the scrapes.
-func (m *Meter) add(fresh []Sample, errs []error, answered []time.Time, before uint64) (sum Sample) {
+func (m *Meter) read(ctx context.Context, i int) Reading {
+	// Readings may overlap, so an answer is compared only with one that had arrived before it was asked for.
+	m.mu.Lock()
+	h := m.nodes[i]
+	m.mu.Unlock()
+	asked, own := time.Now(), i < len(m.stores)
+	fresh, err := scrape(ctx, m.admins[i], len(m.admins) > 1)
+	at := asked.Add(time.Since(asked) / 2)
+	switch {
+	case own && errors.Is(err, syscall.ECONNREFUSED) && !h.asked.IsZero():
+		// A fault has ended the node's process, so it uses nothing.
+		fresh = h.last.counters()
+	case err != nil:
+		return Reading{Err: err}
+	default:
+		if err := h.add(fresh, asked); err != nil {
+			return Reading{Err: fmt.Errorf("metrics: the answer of %s/metrics %w", m.admins[i], err)}
+		}
+		m.keep(i, h)
+	}
+	fresh.Add(h.past)
+	if own {
+		fresh.Store = sizeOf(m.stores[i])
+	}
+	return Reading{sample: fresh, at: at, restarts: h.restarts, own: own}
+}
+
+func (m *Meter) keep(i int, h history) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	overlapped := m.reads.Add(1) != before+1
-	for i := range fresh {
-		last := &m.last[i]
-		switch {
-		case errs[i] != nil:
-			*last = last.counts()
-		case fresh[i].CPU < last.CPU && overlapped: // perhaps just an older response; the next read detects a real restart
-		case fresh[i].CPU < last.CPU: // the node has restarted
-			m.past[i].plus(last.counts())
-			*last = fresh[i]
-		default:
-			*last = fresh[i]
+	if h.asked.After(m.nodes[i].asked) {
+		m.nodes[i] = h
+	}
+}
+
+const (
+	// startSlack is by how many seconds the start of one process may vary. Linux derives it from the boot time, in whole seconds.
+	startSlack = 1.5
+	// threadsPerCPU bounds the CPUs that a process can use for each of GOMAXPROCS, which does not count threads in system calls.
+	threadsPerCPU = 8
+)
+
+// add makes fresh the last answer, unless it cannot follow that one. Its errors continue a sentence about the answer.
+func (h *history) add(fresh Sample, asked time.Time) error {
+	next := history{last: fresh, asked: asked, past: h.past, restarts: h.restarts}
+	gain := fresh.since(h.last)
+	switch {
+	case h.asked.IsZero():
+		*h = next
+		return nil
+	case fresh.Started < h.last.Started-startSlack:
+		return errors.New("is of an older process than the one before it")
+	case fresh.Started > h.last.Started+startSlack:
+		gain = fresh
+		next.past.Add(h.last.counters())
+		next.restarts++
+	case fresh.Allocations > 0 && gain.Allocations == 0:
+		// A node allocates for each answer, so a cache has repeated this one.
+		return errors.New("repeats the one before it")
+	}
+	for _, m := range gain.metrics() {
+		if m.counts() && *m.value < 0 {
+			return fmt.Errorf("has a lower %s than the one before it", m.name)
 		}
-		if errs[i] == nil {
-			m.cpu[i].update(m.past[i].CPU+last.CPU, answered[i])
-		} else {
-			m.cpu[i] = cpuRate{}
-		}
-		sum.plus(m.past[i])
-		sum.plus(*last)
 	}
-	return sum
-}
-
-// Nodes returns each node's sample from the last Read.
-func (m *Meter) Nodes() []Sample {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	nodes := slices.Clone(m.last)
-	for i := range nodes {
-		nodes[i].plus(m.past[i])
+	if gain.CPU > (time.Since(h.asked).Seconds()+1)*fresh.CPUs*threadsPerCPU {
+		return errors.New("has more CPU time than the node can have used")
 	}
-	return nodes
-}
-
-// counts returns s with only its counters; the gauges are zero.
-func (s Sample) counts() Sample {
-	s.Memory, s.Heap, s.Stack, s.Taken, s.Returned = 0, 0, 0, 0, 0
-	s.Goroutines, s.Sockets, s.Descriptors, s.Store, s.CPUs, s.Watched = 0, 0, 0, 0, 0, 0
-	return s
-}
-
-func (s *Sample) plus(o Sample) {
-	from := o.fields()
-	for name, at := range s.fields() {
-		*at += *from[name]
-	}
-	s.Store += o.Store
+	*h = next
+	return nil
 }
 
 // sizeOf returns the disk space used by a directory's files, in bytes. It skips files that disappear meanwhile.

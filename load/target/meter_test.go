@@ -2,116 +2,205 @@ package target
 
 import (
 	"errors"
-	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"sync/atomic"
+	"regexp"
+	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"rollcall/test/testkit"
 )
 
-// A restarted node's counters begin at zero, and the meter adds its earlier counts. While it is down, its memory counts
-// as zero.
-func TestMeterKeepsCountsAcrossARestart(t *testing.T) {
+// fakeNode has run for a day. It answers with its sample, or as spoil says.
+type fakeNode struct {
+	*httptest.Server
+
+	mu     sync.Mutex
+	sample Sample
+	spoil  func(w http.ResponseWriter, r *http.Request, text string)
+}
+
+func newFakeNode(t *testing.T) *fakeNode {
+	n := &fakeNode{sample: Sample{Started: 1e9, CPU: 1000, CPUs: 2, Deliveries: 5000, Memory: 100, Commits: 70, Received: 9}}
+	n.Server = httptest.NewServer(n)
+	t.Cleanup(n.Close)
+	return n
+}
+
+func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	n.mu.Lock()
+	n.sample.Allocations++
+	text, spoil := n.sample.Text(), n.spoil
+	n.mu.Unlock()
+	if spoil != nil {
+		spoil(w, r, text)
+		return
+	}
+	_, _ = io.WriteString(w, text)
+}
+
+func (n *fakeNode) change(edit func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	edit()
+}
+
+// work makes the node use a second of CPU for ten deliveries.
+func (n *fakeNode) work() {
+	n.change(func() { n.sample.CPU, n.sample.Deliveries = n.sample.CPU+1, n.sample.Deliveries+10 })
+}
+
+func replacing(pattern, with string) func(http.ResponseWriter, *http.Request, string) {
+	return func(w http.ResponseWriter, _ *http.Request, text string) {
+		_, _ = io.WriteString(w, regexp.MustCompile(pattern).ReplaceAllString(text, with))
+	}
+}
+
+// A bad answer gives no figure, and does not change those between the good answers around it.
+func TestBadAnswerIsAFailedReading(t *testing.T) {
 	t.Parallel()
-	var cpu, deliveries atomic.Int64
-	var down atomic.Bool
-	node := func(w http.ResponseWriter, _ *http.Request) {
-		if down.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
-			return
-		}
-		_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %d\nrollcall_deliveries_total %d\nprocess_resident_memory_bytes 100\n"+
-			"go_memstats_sys_bytes 300\ngo_memstats_heap_released_bytes 200\n",
-			cpu.Load(), deliveries.Load())
-	}
-	mortal := httptest.NewServer(http.HandlerFunc(node))
-	defer mortal.Close()
-	steady := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprint(w, "process_cpu_seconds_total 1\nrollcall_deliveries_total 1000\nprocess_resident_memory_bytes 1\n"+
-			"go_memstats_sys_bytes 3\ngo_memstats_heap_released_bytes 2\n")
-	}))
-	defer steady.Close()
-	store := t.TempDir()
-	if err := os.WriteFile(filepath.Join(store, "x"), make([]byte, 100_000), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	m := NewMeter([]string{mortal.URL, steady.URL}, []string{store, filepath.Join(store, "none")})
-	for i, step := range []struct {
-		cpu, deliveries int64
-		down            bool
-		want            Sample
+	for name, tt := range map[string]struct {
+		spoil func(http.ResponseWriter, *http.Request, string)
+		want  string
 	}{
-		{10, 50, false, Sample{CPU: 11, Deliveries: 1050, Memory: 101, Taken: 303, Returned: 202}},
-		{20, 60, false, Sample{CPU: 21, Deliveries: 1060, Memory: 101, Taken: 303, Returned: 202}},
-		{20, 60, true, Sample{CPU: 21, Deliveries: 1060, Memory: 1, Taken: 3, Returned: 2}},
-		{3, 5, false, Sample{CPU: 24, Deliveries: 1065, Memory: 101, Taken: 303, Returned: 202}},
-		{4, 5, false, Sample{CPU: 25, Deliveries: 1065, Memory: 101, Taken: 303, Returned: 202}},
-		{1, 0, false, Sample{CPU: 26, Deliveries: 1065, Memory: 101, Taken: 303, Returned: 202}},
+		"connection cut": {func(w http.ResponseWriter, _ *http.Request, text string) {
+			w.Header().Set("Content-Length", "99999")
+			_, _ = io.WriteString(w, text)
+		}, "breaks off"},
+		"cut after a line":     {replacing(`(?s)rollcall_publish_commit_seconds_count.*`, ""), "lacks rollcall_publish_commit_seconds_count"},
+		"cut within a number":  {replacing(`(?s)(rollcall_deliveries_total 50).*`, "$1"), "garbled"},
+		"a counter is missing": {replacing(`process_cpu_seconds_total.*\n`, ""), "lacks process_cpu_seconds_total"},
+		"empty":                {replacing(`(?s).*`, ""), "no Rollcall metrics"},
+		"a proxy's page":       {replacing(`(?s).+`, "<html>Bad gateway</html>\n"), "garbled"},
+		"not a number":         {replacing(`(process_resident_memory_bytes).*`, "$1 NaN"), "garbled"},
+		"negative":             {replacing(`(rollcall_sockets).*`, "$1 -1"), "garbled"},
+		"twice":                {replacing(`(?s).+`, "$0$0"), "garbled"},
+		"oversized":            {replacing(`$`, strings.Repeat("# padding\n", mostMetrics/10)), "larger than 4 MiB"},
+		"an older answer":      {replacing(`(process_cpu_seconds_total).*`, "$1 990"), "lower process_cpu_seconds_total"},
+		"the same answer":      {replacing(`(go_memstats_mallocs_total).*`, "$1 1"), "repeats"},
+		"an older process":     {replacing(`(process_start_time_seconds).*`, "$1 9e8"), "older process"},
+		"impossible CPU time":  {replacing(`(process_cpu_seconds_total).*`, "$1 91000"), "more CPU time"},
+		"a step of the clock":  {replacing(`(process_start_time_seconds).*`, "$1 1000003600"), "more CPU time"},
+		"refused":              {func(w http.ResponseWriter, _ *http.Request, _ string) { w.WriteHeader(http.StatusBadGateway) }, "502"},
+		"late":                 {func(_ http.ResponseWriter, r *http.Request, _ string) { <-r.Context().Done() }, "deadline"},
 	} {
-		cpu.Store(step.cpu)
-		deliveries.Store(step.deliveries)
-		down.Store(step.down)
-		got, err := m.Read(t.Context())
-		if got.Store < 100_000 || got.Store > 110_000 {
-			t.Errorf("step %d: the store has %g bytes", i, got.Store)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newFakeNode(t)
+			m := NewMeter([]string{n.URL}, nil)
+			first := m.Read(t.Context(), testkit.MaxWait)[0]
+			n.work()
+			n.change(func() { n.spoil = tt.spoil })
+			within := testkit.MaxWait
+			if name == "late" {
+				within = 50 * time.Millisecond
+			}
+			bad := m.Read(t.Context(), within)[0]
+			n.work()
+			n.change(func() { n.spoil = nil })
+			last := m.Read(t.Context(), testkit.MaxWait)[0]
+			if u, err := bad.Since(first); err == nil || !strings.Contains(err.Error(), tt.want) {
+				t.Errorf("until the bad answer: %+v, %v, want %q", u, err, tt.want)
+			}
+			if u, err := last.Since(bad); err == nil {
+				t.Errorf("since the bad answer: %+v", u)
+			}
+			if u, err := last.Since(first); err != nil || u.CPU != 2 || u.Deliveries != 20 || u.Commits != 0 || u.Memory != 100 {
+				t.Errorf("around the bad answer: %+v, %v", u, err)
+			}
+		})
+	}
+}
+
+func TestOneBadAnswerIsAskedAgain(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode(t)
+	n.change(func() {
+		n.spoil = func(http.ResponseWriter, *http.Request, string) { n.change(func() { n.spoil = nil }) }
+	})
+	if r := NewMeter([]string{n.URL}, nil).Read(t.Context(), testkit.MaxWait)[0]; r.Err != nil {
+		t.Error(r.Err)
+	}
+}
+
+func TestOnlyMembersOfAClusterNeedTheCountersOfPeers(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode(t)
+	n.change(func() { n.spoil = replacing(`rollcall_peer.*\n`, "") })
+	alone, member := NewMeter([]string{n.URL}, nil), NewMeter([]string{n.URL, n.URL}, nil)
+	if a, m := alone.Read(t.Context(), testkit.MaxWait)[0], member.Read(t.Context(), testkit.MaxWait)[0]; a.Err != nil || m.Err == nil {
+		t.Errorf("alone: %v; in a cluster: %v", a.Err, m.Err)
+	}
+}
+
+// The new process has used more CPU than the old one, so only its start shows the restart.
+func TestRestartIsCarriedOverOnlyForOwnNodes(t *testing.T) {
+	t.Parallel()
+	n, store := newFakeNode(t), t.TempDir()
+	testkit.Must(t, os.WriteFile(filepath.Join(store, "x"), make([]byte, 100_000), 0o600))
+	n.change(func() { n.sample.CPU = 1 })
+	own, running := NewMeter([]string{n.URL}, []string{store}), NewMeter([]string{n.URL}, nil)
+	read := func(m *Meter) Reading { return m.Read(t.Context(), testkit.MaxWait)[0] }
+	ownFirst, runningFirst := read(own), read(running)
+	n.work()
+	read(own)
+
+	n.Close()
+	if u, err := read(own).Since(ownFirst); err != nil || u.CPU != 1 || u.Memory != 0 {
+		t.Errorf("an own node that is down: %+v, %v", u, err)
+	}
+	if read(running).Err == nil {
+		t.Error("a running node that does not answer has figures")
+	}
+
+	n.change(func() { n.sample = Sample{Started: 1e9 + 60, CPU: 3, CPUs: 2, Deliveries: 6000, Memory: 50} })
+	l, err := net.Listen("tcp", n.Listener.Addr().String())
+	testkit.Must(t, err)
+	again := &httptest.Server{Listener: l, Config: &http.Server{Handler: n, ReadHeaderTimeout: time.Minute}}
+	again.Start()
+	defer again.Close()
+	u, err := read(own).Since(ownFirst)
+	if err != nil || u.CPU != 4 || u.Deliveries != 6010 || u.Memory != 50 || u.Restarts != 1 || u.Store < 100_000 || u.Store > 110_000 {
+		t.Errorf("an own node: %+v, %v", u, err)
+	}
+	if u, err := read(running).Since(runningFirst); !errors.Is(err, errRestarted) {
+		t.Errorf("a running node: %+v, %v", u, err)
+	}
+}
+
+func TestOverlappingReadingsAreBothGood(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode(t)
+	m := NewMeter([]string{n.URL}, nil)
+	first, inner := m.Read(t.Context(), testkit.MaxWait)[0], make(chan Reading, 1)
+	n.change(func() {
+		n.spoil = func(w http.ResponseWriter, r *http.Request, text string) {
+			n.change(func() { n.spoil = nil })
+			n.work()
+			inner <- m.Read(r.Context(), testkit.MaxWait)[0]
+			_, _ = io.WriteString(w, text)
 		}
-		got.Store = 0
-		if got != step.want || (err != nil) != step.down {
-			t.Errorf("step %d: %+v, %v, want %+v", i, got, err, step.want)
+	})
+	outer := m.Read(t.Context(), testkit.MaxWait)[0]
+	for i, r := range []Reading{outer, <-inner} {
+		if u, err := r.Since(first); err != nil || u.CPU != float64(i) {
+			t.Errorf("reading %d: %g s of CPU, %v", i, u.CPU, err)
 		}
 	}
 }
 
-func TestOutOfOrderScrapeIsNotARestart(t *testing.T) {
-	t.Parallel()
-	var cpu atomic.Int64
-	var m *Meter
-	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		used := cpu.Add(10)
-		if used == 10 {
-			if _, err := m.Read(r.Context()); err != nil {
-				t.Error(err)
-			}
+func FuzzMetrics(f *testing.F) {
+	f.Add([]byte(Sample{CPU: 1}.Text()))
+	f.Add([]byte("# TYPE rollcall_store_batch_seconds histogram\nrollcall_store_batch_seconds_sum 1\n"))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if s, err := parseMetrics(text, true); err == nil && !(s.CPU >= 0 && s.Memory >= 0) || err != nil && s != (Sample{}) {
+			t.Errorf("%+v, %v", s, err)
 		}
-		_, _ = fmt.Fprintf(w, "process_cpu_seconds_total %d\n", used)
-	}))
-	m = NewMeter([]string{"http://" + node.Listener.Addr().String()}, nil)
-	node.Start()
-	defer node.Close()
-	for _, want := range []float64{20, 30} {
-		if got, err := m.Read(t.Context()); err != nil || got.CPU != want {
-			t.Errorf("%g s of CPU, %v, want %g", got.CPU, err, want)
-		}
-	}
-}
-
-// The first node uses half a CPU and the second a quarter, whenever they answer.
-func TestCPUOfNodesThatAnswerLateOrNotAtAll(t *testing.T) {
-	t.Parallel()
-	m, began := NewMeter(make([]string, 2), nil), time.Now()
-	for i, step := range []struct {
-		at   [2]float64 // seconds; negative: no answer
-		want float64
-	}{
-		{[2]float64{2, 2}, 0},
-		{[2]float64{4, 7.5}, 0.75},
-		{[2]float64{8, 8}, 0.75},
-		{[2]float64{10, -1}, 0.5},
-		{[2]float64{12, 12}, 0.5},
-		{[2]float64{14, 14}, 0.75},
-	} {
-		fresh, errs, answered := make([]Sample, 2), make([]error, 2), make([]time.Time, 2)
-		for n, at := range step.at {
-			fresh[n].CPU, answered[n] = at/float64(2+2*n), began.Add(time.Duration(at*float64(time.Second)))
-			if at < 0 {
-				errs[n] = errors.New("connection refused")
-			}
-		}
-		if m.add(fresh, errs, answered, m.reads.Load()); m.CPU() != step.want {
-			t.Errorf("step %d: %g CPUs, want %g", i, m.CPU(), step.want)
-		}
-	}
+	})
 }

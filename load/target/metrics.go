@@ -1,40 +1,39 @@
 package target
 
 import (
-	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 
 	"rollcall/node/adminclient"
 )
 
 // Sample holds the metrics of one node, or the sum of several, at one time.
 type Sample struct {
-	CPU          float64 // CPU seconds since the process started
-	Memory       float64 // resident bytes, including mapped files
-	Heap         float64 // heap memory, in bytes
-	Stack        float64 // stack memory, in bytes
-	Taken        float64 // bytes that Go has obtained from the operating system
-	Returned     float64 // the part of Taken that Go has released again
-	Goroutines   float64
-	Descriptors  float64
-	Actors       float64 // active virtual actors, roughly one per user
-	Store        float64 // bytes on disk; known only for nodes that the load tester started
-	Sockets      float64
-	Deliveries   float64 // items sent to endpoints for the first time
-	Acknowledged float64
-	Resends      float64 // batches sent again
-	Resyncs      float64
-	SlowClients  float64
-	Publishes    float64
-	Visible      float64 // publishes that caused a visible change
-	PeerItems    float64 // items sent to other nodes
-	Envelopes    float64 // writes of other nodes, each with any number of items
+	Started     float64 // when the process started, in seconds since 1970
+	Allocations float64 // objects that it has allocated
+	CPU         float64 // CPU seconds since it started
+	Memory      float64 // resident bytes, including mapped files
+	Heap        float64 // heap memory, in bytes
+	Stack       float64 // stack memory, in bytes
+	Taken       float64 // bytes that Go has obtained from the operating system
+	Returned    float64 // the part of Taken that Go has released again
+	Goroutines  float64
+	Descriptors float64
+	Actors      float64 // active virtual actors, roughly one per user
+	Store       float64 // bytes on disk; known only for nodes that the load tester started
+	Sockets     float64
+	Deliveries  float64 // items sent to endpoints for the first time
+	PeerItems   float64 // items sent to other nodes
+	Envelopes   float64 // writes of other nodes, each with any number of items
 
 	Received      float64 // messages and states from other nodes
 	ReceivedBytes float64
@@ -47,52 +46,104 @@ type Sample struct {
 	Commits       float64
 }
 
-// fields maps Prometheus metric names to the fields of s.
-func (s *Sample) fields() map[string]*float64 {
-	return map[string]*float64{
-		"process_cpu_seconds_total":       &s.CPU,
-		"process_resident_memory_bytes":   &s.Memory,
-		"go_memstats_heap_alloc_bytes":    &s.Heap,
-		"go_memstats_stack_inuse_bytes":   &s.Stack,
-		"go_memstats_sys_bytes":           &s.Taken,
-		"go_memstats_heap_released_bytes": &s.Returned,
-		"go_goroutines":                   &s.Goroutines,
-		"process_open_fds":                &s.Descriptors,
-		"rollcall_actor_active":           &s.Actors,
-		"rollcall_sockets":                &s.Sockets,
-		"rollcall_deliveries_total":       &s.Deliveries,
-		"rollcall_acknowledged_total":     &s.Acknowledged,
-		"rollcall_resends_total":          &s.Resends,
-		"rollcall_resyncs_total":          &s.Resyncs,
-		"rollcall_slow_clients_total":     &s.SlowClients,
-		"rollcall_publishes_total":        &s.Publishes,
-		"rollcall_visible_changes_total":  &s.Visible,
-		"rollcall_peer_sent_total":        &s.PeerItems,
-		"rollcall_peers_envelopes_total":  &s.Envelopes,
+// metric is a field of a Sample, with its name in Prometheus.
+type metric struct {
+	name  string
+	value *float64
+	kind  metricKind
+}
 
-		"rollcall_peers_received_total":       &s.Received,
-		"rollcall_peers_received_bytes_total": &s.ReceivedBytes,
-		"rollcall_watched_users":              &s.Watched,
+type metricKind int
 
-		"go_sched_gomaxprocs_threads":           &s.CPUs,
-		"rollcall_store_batch_seconds_sum":      &s.StoreSeconds,
-		"rollcall_store_batch_seconds_count":    &s.StoreBatches,
-		"rollcall_publish_commit_seconds_sum":   &s.CommitSeconds,
-		"rollcall_publish_commit_seconds_count": &s.Commits,
+const (
+	gauge       metricKind = iota
+	counter                // it never falls while the process runs
+	peerCounter            // a counter that only the members of a cluster have
+	perPeer                // it has a value for each peer that the node knows, and their sum may fall
+)
+
+func (m metric) counts() bool { return m.kind == counter || m.kind == peerCounter }
+
+func (s *Sample) metrics() []metric {
+	return []metric{
+		{"process_cpu_seconds_total", &s.CPU, counter},
+		{"process_start_time_seconds", &s.Started, gauge},
+		{"process_resident_memory_bytes", &s.Memory, gauge},
+		{"process_open_fds", &s.Descriptors, gauge},
+		{"go_memstats_mallocs_total", &s.Allocations, counter},
+		{"go_memstats_heap_alloc_bytes", &s.Heap, gauge},
+		{"go_memstats_stack_inuse_bytes", &s.Stack, gauge},
+		{"go_memstats_sys_bytes", &s.Taken, gauge},
+		{"go_memstats_heap_released_bytes", &s.Returned, gauge},
+		{"go_goroutines", &s.Goroutines, gauge},
+		{"go_sched_gomaxprocs_threads", &s.CPUs, gauge},
+		{"rollcall_actor_active", &s.Actors, gauge},
+		{"rollcall_sockets", &s.Sockets, gauge},
+		{"rollcall_watched_users", &s.Watched, gauge},
+		{"rollcall_deliveries_total", &s.Deliveries, counter},
+		{"rollcall_store_batch_seconds_sum", &s.StoreSeconds, counter},
+		{"rollcall_store_batch_seconds_count", &s.StoreBatches, counter},
+		{"rollcall_publish_commit_seconds_sum", &s.CommitSeconds, counter},
+		{"rollcall_publish_commit_seconds_count", &s.Commits, counter},
+		{"rollcall_peer_sent_total", &s.PeerItems, perPeer},
+		{"rollcall_peers_envelopes_total", &s.Envelopes, peerCounter},
+		{"rollcall_peers_received_total", &s.Received, peerCounter},
+		{"rollcall_peers_received_bytes_total", &s.ReceivedBytes, peerCounter},
 	}
+}
+
+// Text returns the sample as a node would serve it.
+func (s Sample) Text() string {
+	var text strings.Builder
+	for _, m := range s.metrics() {
+		fmt.Fprintf(&text, "%s %g\n", m.name, *m.value)
+	}
+	return text.String()
+}
+
+// Add adds o to s.
+func (s *Sample) Add(o Sample) {
+	other := o.metrics()
+	for i, m := range s.metrics() {
+		*m.value += *other[i].value
+	}
+	s.Store += o.Store
+}
+
+// counters returns s without its gauges.
+func (s Sample) counters() Sample {
+	for _, m := range s.metrics() {
+		if !m.counts() {
+			*m.value = 0
+		}
+	}
+	s.Store = 0
+	return s
+}
+
+// since returns the gauges of s, and what its counters have gained on those of an earlier sample.
+func (s Sample) since(earlier Sample) Sample {
+	before := earlier.metrics()
+	for i, m := range s.metrics() {
+		if m.counts() {
+			*m.value -= *before[i].value
+		}
+	}
+	return s
 }
 
 // mostMetrics limits the size of a metrics response, in bytes. Real ones are far smaller.
 const mostMetrics = 4 << 20
 
-// Scrape reads the metrics of nodes, by the URLs of their admin listeners, and
-// adds them up.
+// Scrape reads the metrics of nodes, by the URLs of their admin listeners, and adds them up.
 func Scrape(ctx context.Context, admins []string) (Sample, error) {
 	var sum Sample
 	for _, admin := range admins {
-		if err := scrape(ctx, admin, &sum); err != nil {
-			return sum, err
+		s, err := scrape(ctx, admin, false)
+		if err != nil {
+			return Sample{}, err
 		}
+		sum.Add(s)
 	}
 	return sum, nil
 }
@@ -101,7 +152,7 @@ func Scrape(ctx context.Context, admins []string) (Sample, error) {
 func Collected(ctx context.Context, admins []string) (Sample, error) {
 	for range collections {
 		for _, admin := range admins {
-			if err := get(ctx, admin+"/debug/pprof/heap?gc=1", func(io.Reader) error { return nil }); err != nil {
+			if _, err := get(ctx, admin+"/debug/pprof/heap?gc=1"); err != nil {
 				return Sample{}, err
 			}
 		}
@@ -113,56 +164,95 @@ func Collected(ctx context.Context, admins []string) (Sample, error) {
 // sync.Pools are emptied by the second.
 const collections = 3
 
-func scrape(ctx context.Context, admin string, into *Sample) error {
-	return get(ctx, strings.TrimRight(admin, "/")+"/metrics", func(r io.Reader) error {
-		if parseMetrics(io.LimitReader(r, mostMetrics), into) == 0 {
-			return fmt.Errorf("metrics: %s/metrics has no Rollcall metrics", admin)
-		}
-		return nil
-	})
+func scrape(ctx context.Context, admin string, clustered bool) (Sample, error) {
+	url := strings.TrimRight(admin, "/") + "/metrics"
+	text, err := get(ctx, url)
+	if err != nil {
+		return Sample{}, err
+	}
+	s, err := parseMetrics(text, clustered)
+	if err != nil {
+		return Sample{}, fmt.Errorf("metrics: the answer of %s %w", url, err)
+	}
+	return s, nil
 }
 
-func get(ctx context.Context, url string, read func(io.Reader) error) error {
+// get returns a whole answer, or an error.
+func get(ctx context.Context, url string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, client.Timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	res, err := adminclient.Do(req)
 	if err != nil {
-		return fmt.Errorf("metrics: %w", err)
+		return nil, fmt.Errorf("metrics: %w", err)
 	}
 	defer func() { _ = res.Body.Close() }()
-	if res.StatusCode != http.StatusOK {
-		why := []byte("name the node's admin listener")
-		if strings.Contains(url, "/admin/v1/members/") { // the listener is right, and says what is wrong with the member
-			why, _ = io.ReadAll(io.LimitReader(res.Body, 300))
+	text, err := io.ReadAll(io.LimitReader(res.Body, mostMetrics+1))
+	switch {
+	case res.StatusCode != http.StatusOK:
+		if !strings.Contains(url, "/admin/v1/members/") { // there the listener is right, and says what is wrong with the member
+			text = []byte("name the node's admin listener")
 		}
-		return fmt.Errorf("metrics: %s is answered %s: %s", url, res.Status, bytes.TrimSpace(why))
+		return nil, fmt.Errorf("metrics: %s is answered %s: %.300s", url, res.Status, bytes.TrimSpace(text))
+	case err != nil:
+		return nil, fmt.Errorf("metrics: the answer of %s breaks off: %w", url, err)
+	case len(text) > mostMetrics:
+		return nil, fmt.Errorf("metrics: the answer of %s is larger than %d MiB", url, mostMetrics>>20)
 	}
-	return read(res.Body)
+	return text, nil
 }
 
-// parseMetrics adds the known metrics in Prometheus text format to into, and returns how many it found. It adds
-// up the samples of all label values, and ignores other lines.
-func parseMetrics(r io.Reader, into *Sample) (found int) {
-	known := into.fields()
-	lines := bufio.NewScanner(r)
-	for lines.Scan() {
-		name, value, _ := strings.Cut(lines.Text(), " ")
-		if bare, _, labelled := strings.Cut(name, "{"); labelled {
-			_, value, _ = strings.Cut(lines.Text(), "} ")
-			name = bare
-		}
-		at, ok := known[name]
-		if !ok {
-			continue
-		}
-		if v, err := strconv.ParseFloat(strings.TrimSpace(value), 64); err == nil && v >= 0 && v < 1e18 {
-			*at += v
-			found++
+// parseMetrics reads the text format of Prometheus. It refuses a text that lacks a metric, because one that was cut at the end
+// of a line shows that in no other way. Its errors continue a sentence about the text.
+func parseMetrics(text []byte, clustered bool) (Sample, error) {
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
+	if err != nil {
+		return Sample{}, fmt.Errorf("is garbled: %.200s", err)
+	}
+	var s Sample
+	var lacking []string
+	for _, m := range s.metrics() {
+		switch values := valuesOf(families, m.name); {
+		case m.kind == perPeer:
+			for _, v := range values {
+				*m.value += v
+			}
+		case len(values) == 0 && m.kind == peerCounter && !clustered:
+		case len(values) == 0:
+			lacking = append(lacking, m.name)
+		case len(values) > 1 || !(values[0] >= 0 && values[0] < 1e18):
+			return Sample{}, fmt.Errorf("is garbled: %s is %.100s", m.name, fmt.Sprint(values))
+		default:
+			*m.value = values[0]
 		}
 	}
-	return found
+	switch {
+	case len(lacking) == 0:
+		return s, nil
+	case s == Sample{}:
+		return Sample{}, errors.New("has no Rollcall metrics")
+	}
+	return Sample{}, fmt.Errorf("lacks %s", lacking[0])
+}
+
+// valuesOf returns the values of a counter or a gauge, or of the sum or the count of a histogram.
+func valuesOf(families map[string]*dto.MetricFamily, name string) (values []float64) {
+	for _, m := range families[name].GetMetric() {
+		values = append(values, m.GetCounter().GetValue()+m.GetGauge().GetValue()+m.GetUntyped().GetValue()) // it is one of them
+	}
+	at := strings.LastIndexByte(name, '_')
+	for _, m := range families[name[:at]].GetMetric() {
+		switch h, part := m.GetHistogram(), name[at+1:]; {
+		case h == nil:
+		case part == "sum" && h.SampleSum != nil:
+			values = append(values, h.GetSampleSum())
+		case part == "count" && h.SampleCount != nil:
+			values = append(values, float64(h.GetSampleCount()))
+		}
+	}
+	return values
 }

@@ -69,9 +69,11 @@ func TestCheckReportsMissingResources(t *testing.T) {
 
 func TestScrape(t *testing.T) {
 	t.Parallel()
-	text := "# HELP x\nprocess_cpu_seconds_total 12.5\nrollcall_deliveries_total 1e3\n" +
-		"rollcall_peer_sent_total{to=\"a b\"} 3\nrollcall_peer_sent_total{to=\"c\"} 4\n" +
-		"rollcall_resends_total NaN\nrollcall_publishes_total -4\nprocess_resident_memory_bytes\n\x00\xff 7\n"
+	text := strings.NewReplacer(
+		"rollcall_peer_sent_total 0\n", "rollcall_peer_sent_total{to=\"a b\"} 3\nrollcall_peer_sent_total{to=\"c\"} 4\n",
+		"rollcall_deliveries_total", "# TYPE rollcall_deliveries_total counter\nrollcall_deliveries_total",
+		"rollcall_store_batch_seconds_sum", "# TYPE rollcall_store_batch_seconds histogram\nrollcall_store_batch_seconds_sum",
+	).Replace(Sample{CPU: 12.5, Deliveries: 1e3, StoreSeconds: 0.5, StoreBatches: 4}.Text())
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/metrics" {
 			_, _ = w.Write([]byte(text))
@@ -81,7 +83,7 @@ func TestScrape(t *testing.T) {
 	}))
 	defer s.Close()
 	got, err := Scrape(t.Context(), []string{s.URL, s.URL + "/"})
-	if err != nil || got != (Sample{CPU: 25, Deliveries: 2000, PeerItems: 14}) {
+	if err != nil || got != (Sample{CPU: 25, Deliveries: 2000, PeerItems: 14, StoreSeconds: 1, StoreBatches: 8}) {
 		t.Errorf("two nodes are %+v, %v", got, err)
 	}
 	for url, want := range map[string]string{s.URL + "/x": "name the node's admin listener", "http://127.0.0.1:1": "metrics:"} {
@@ -98,14 +100,13 @@ func TestScrape(t *testing.T) {
 func TestPolicyIsRefusedWithTheReason(t *testing.T) {
 	t.Parallel()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodPut || r.Header.Get("Authorization") != "Bearer T" || r.URL.Path != "/admin/v1/tenants/t1/policy" {
+		if r.URL.Path != "/v1/time" && (r.Method != http.MethodPatch || r.URL.RequestURI() != "/admin/v1/policy?set=grace%3D1h&tenant=t1") {
 			t.Errorf("%s %s", r.Method, r.URL)
 		}
 		http.Error(w, "grace is too long", http.StatusBadRequest)
 	}))
 	defer s.Close()
-	token := func(string) (string, error) { return "T", nil }
-	err := SetPolicies(t.Context(), s.URL, []string{"t1"}, Policy{}, token)
+	err := SetPolicies(t.Context(), s.URL, []string{"t1"}, func(string) string { return "grace=1h" })
 	if err == nil || !strings.Contains(err.Error(), "tenant t1") || !strings.Contains(err.Error(), "grace is too long") {
 		t.Errorf("refused: %v", err)
 	}

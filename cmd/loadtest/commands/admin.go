@@ -12,10 +12,12 @@ import (
 	"slices"
 	"strings"
 
+	"rollcall/cmd/cli"
 	"rollcall/cmd/serve"
 	"rollcall/internal/files"
 	"rollcall/load/report"
 	"rollcall/load/run"
+	"rollcall/load/target"
 	"rollcall/load/virtual"
 	"rollcall/node/adminclient"
 	"rollcall/node/roles"
@@ -63,6 +65,9 @@ func (r *Remote) findMembers(ctx context.Context, c *run.Config) (err error) {
 	for _, m := range r.members {
 		c.Admins = append(c.Admins, m.Admin)
 	}
+	for i, reading := range target.NewMeter(c.Admins, nil).Read(ctx, askTime) {
+		r.members[i].Problem = reading.Err
+	}
 	c.AdminToken = r.adminToken
 	return nil
 }
@@ -85,7 +90,7 @@ func (r *Remote) unmeasured() string {
 
 func (r *Remote) warnOfUnmeasured(out io.Writer) {
 	if text := r.unmeasured(); text != "" {
-		_, _ = fmt.Fprintln(out, "!", text)
+		cli.Line(out, "! %s", text)
 	}
 }
 
@@ -96,6 +101,9 @@ func (r *Remote) describeMembers(ctx context.Context, o *report.Outcome) {
 	}
 	for i := range o.Members {
 		o.Members[i].Name = r.members[i].Name
+		if o.Members[i].Measured { // only the reading before the test may have failed
+			r.members[i].Problem = nil
+		}
 	}
 	slices.SortStableFunc(o.Members, func(a, b report.Member) int { return cmp.Compare(a.Name, b.Name) })
 	if text := r.unmeasured(); text != "" {
@@ -116,6 +124,6 @@ func (r *Remote) forgetLoadGateways(ctx context.Context, out io.Writer) {
 		err = forgetLoadGateways(ctx, r.Admin[0])
 	}
 	if err != nil {
-		_, _ = fmt.Fprintf(out, "  The cluster still lists the load gateway (%v). Before a purge, run \"rollcall forget %s\".\n", err, virtual.NodeName)
+		cli.Line(out, "  The cluster still lists the load gateway (%v). Before a purge, run \"rollcall forget %s\".", err, virtual.NodeName)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"rollcall/cmd/cli"
 	"rollcall/load/run"
 	"rollcall/load/scenario"
 )
@@ -89,5 +90,5 @@ func cleanUp(ctx context.Context, out io.Writer, r *run.Run, ended error) {
 			text = cleaned
 		}
 	}
-	_, _ = fmt.Fprintf(out, "\n  %s\n", text)
+	_, _ = fmt.Fprintf(out, "\n  %s\n", cli.Plain(text))
 }

@@ -89,7 +89,7 @@ func Main(name string) {
 	case errors.Is(err, errFailed):
 		os.Exit(exitFailed)
 	case err != nil:
-		fmt.Fprintln(os.Stderr, name+":", err)
+		fmt.Fprintln(os.Stderr, name+":", plainError(err))
 		os.Exit(exitError)
 	}
 }

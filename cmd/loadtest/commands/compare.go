@@ -49,6 +49,9 @@ func (c *Compare) gate(out io.Writer, a, b []*report.Outcome) error {
 		return errors.New("--fail-above needs valid runs of one scenario and size")
 	}
 	for _, d := range report.CompareRuns(a, b) {
+		if d.HadBefore != d.HasAfter {
+			_, _ = fmt.Fprintf(out, "? %s is not judged, because a run has not measured it\n", d.Metric)
+		}
 		if d.WorseBy(percent / 100) {
 			_, _ = fmt.Fprintf(out, "✗ %s is worse by more than %g %%\n", d.Metric, percent) // best effort: the exit status reports the failure too
 			err = errFailed

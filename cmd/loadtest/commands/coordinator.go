@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"rollcall/cmd/cli"
 	"rollcall/cmd/serve"
 	"rollcall/internal/files"
 	"rollcall/load/identity"
@@ -81,7 +82,7 @@ func (o *Options) coordinate(ctx context.Context, out io.Writer, name string) er
 	if ended != nil {
 		cleanUp(ctx, out, nil, ended)
 	} else if err := run.RemoveDirectory(ctx, p.config); err != nil {
-		_, _ = fmt.Fprintf(out, "  Cleaning up has failed: %v\n", err)
+		cli.Line(out, "  Cleaning up has failed: %v", err)
 	}
 	if p.config.Scenario.Population.Virtual > 0 {
 		o.forgetLoadGateways(context.WithoutCancel(ctx), out)
@@ -116,10 +117,14 @@ func (o *Options) plan(ctx context.Context, name string) (*planned, error) {
 			return nil, err
 		}
 	}
-	if s.Population.Pages > 0 {
+	if o.Issuer != "" && (s.Population.Pages > 0 || crossesTenants(s.Population)) {
 		people := scenario.Generate(s.Population, s.Seed)
-		p.config.People = people
-		p.config.Identity = identity.NewIssuer(o.Issuer, p.plan.IssuerKey, identity.Needs{Seed: s.Seed, Tenant: people.Tenants()})
+		issuer := identity.NewIssuer(o.Issuer, p.plan.IssuerKey, identity.Needs{Seed: s.Seed, Tenant: people.Tenants()})
+		issuer.Audience = cmp.Or(o.Audience, identity.Audience)
+		p.config.People, p.config.Identity = people, issuer
+		if err := o.federate(ctx, people, issuer); err != nil {
+			return nil, err
+		}
 	}
 	if s.Population.Virtual > 0 {
 		var join serve.ClusterFlags
@@ -140,6 +145,8 @@ func (o *Options) checkWorkers(s *scenario.Scenario) error {
 		return errors.New("--workers needs --target: all workers load the same nodes")
 	case o.TokenCommand+o.TokenFile+o.TokenURL+o.Secrets+o.GossipListen+o.PeerListen+o.Data != "" || len(o.SourceList) > 0:
 		return errors.New("the coordinator plays no people: give --sources, --secrets, the load gateway's addresses and tokens other than --issuer to each worker")
+	case s.Population.Pages > 0 && o.Issuer == "":
+		return fmt.Errorf("%s has pages, and the coordinator imports their directory, so it must know the people: give --issuer", s.Name)
 	}
 	return checkSplit("--workers", s, o.Workers)
 }
@@ -173,7 +180,7 @@ func (o *Options) gather(ctx context.Context, out io.Writer) (*Coordinator, erro
 }
 
 func sayTo(out io.Writer) func(string, ...any) {
-	return func(format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }
+	return func(format string, args ...any) { cli.Line(out, format, args...) }
 }
 
 func (o *Options) playOnWorkers(ctx context.Context, out io.Writer, c *Coordinator, p *planned) (*report.Outcome, error) {

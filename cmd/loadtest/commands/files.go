@@ -65,6 +65,7 @@ func baseOf(pattern, scenario string, part int) string {
 // conclude prints the verdict, writes the report files, and returns the error that decides the exit status. ended is
 // the error that aborted the test, or nil.
 func (f *Files) conclude(out io.Writer, o *report.Outcome, ended error) error {
+	makePlain(o)
 	printVerdict(out, o)
 	switch err := errors.Join(ended, f.write(out, o), writeFile(f.JUnit, o.WriteJUnit)); {
 	case err != nil:
@@ -81,6 +82,7 @@ func (f *Files) conclude(out io.Writer, o *report.Outcome, ended error) error {
 // returns err.
 func (f *Files) failed(name string, err error) error {
 	o := report.Outcome{Scenario: name, Invalid: []string{"The test was not carried out: " + err.Error()}}
+	makePlain(&o)
 	return errors.Join(err, writeFile(f.JUnit, o.WriteJUnit))
 }
 
@@ -149,6 +151,7 @@ func readOutcomes(names ...string) (all []*report.Outcome, err error) {
 			if err != nil {
 				return nil, err
 			}
+			makePlain(o)
 			all = append(all, o)
 		}
 	}

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"rollcall/cluster/secrets"
+	"rollcall/cmd/cli"
 	"rollcall/cmd/serve"
+	"rollcall/load/report"
 	"rollcall/load/target"
 	"rollcall/load/virtual"
 )
@@ -120,10 +122,14 @@ func (p *prepared) awaitPassivation(ctx context.Context, out io.Writer) error {
 	defer tick.Stop()
 	for until := time.Now().Add(passivationTime); time.Now().Before(until); {
 		s, err := target.Scrape(ctx, p.config.Admins)
-		if err != nil || s.Actors <= fewActors {
-			return err
+		switch {
+		case err != nil:
+			cli.Line(out, "storing     the people in the nodes' memory are %s: %v", report.NotMeasured, err)
+		case s.Actors <= fewActors:
+			return nil
+		default:
+			cli.Line(out, "storing     %.0f people are still in the nodes' memory", s.Actors)
 		}
-		_, _ = fmt.Fprintf(out, "storing     %.0f people are still in the nodes' memory\n", s.Actors)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"rollcall/internal/pause"
-	"rollcall/load/target"
 	"rollcall/load/virtual"
 	"rollcall/node/adminclient"
 )
@@ -60,7 +59,6 @@ func findMembers(ctx context.Context, admins []string) ([]clusterMember, error) 
 	for _, m := range first.Members {
 		if m.runs() && m.Name != virtual.NodeName {
 			admin := cmp.Or(direct[m.ID], strings.TrimRight(admins[0], "/")+"/admin/v1/members/"+url.PathEscape(m.ID))
-			_, err := target.Scrape(ctx, []string{admin})
 			at := len(all)
 			if m.ID == first.Self {
 				at = 0
@@ -69,7 +67,7 @@ func findMembers(ctx context.Context, admins []string) ([]clusterMember, error) 
 			if name == "" || slices.ContainsFunc(first.Members, func(o listed) bool { return o.Name == name && o.ID != m.ID }) {
 				name = m.ID
 			}
-			all = slices.Insert(all, at, clusterMember{m.ID, name, admin, err})
+			all = slices.Insert(all, at, clusterMember{ID: m.ID, Name: name, Admin: admin})
 		}
 	}
 	return all, nil

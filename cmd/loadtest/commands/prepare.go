@@ -89,7 +89,7 @@ func (o *Options) prepare(ctx context.Context, s *scenario.Scenario, people *sce
 	} else {
 		err = o.reach(ctx, p)
 		if err == nil {
-			err = p.federate(ctx)
+			err = o.openSight(ctx, p.config)
 		}
 	}
 	if err == nil {
@@ -165,8 +165,8 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 	if o.Floor || s.Policy.Unlimited {
 		return nil // nothing to set: the floor server has no policies, and unlimited policies are already stored
 	}
-	return target.SetPolicies(ctx, p.fleet.Nodes[0].Admin, tenants(issuer.Users()),
-		target.Policy{ChangeInterval: s.Policy.ChangeInterval, Grace: s.Policy.Grace}, issuer.Administrator)
+	settings := target.Policy{ChangeInterval: s.Policy.ChangeInterval, Grace: s.Policy.Grace}.Settings()
+	return target.SetPolicies(ctx, p.fleet.Nodes[0].Admin, identity.Tenants(issuer.Users()), func(string) string { return settings })
 }
 
 // configure adds what the scenario needs to the nodes' flags. If they require TLS, it returns the clients' configuration.
@@ -202,7 +202,7 @@ func (p *prepared) configure(c *target.Config) (secure *tls.Config, err error) {
 func stored(people *scenario.People, policy scenario.Policy, users []identity.User) (*target.Stored, error) {
 	var s target.Stored
 	if policy.Unlimited {
-		for _, name := range tenants(users) {
+		for _, name := range identity.Tenants(users) {
 			tenant, err := presence.ParseTenant(name)
 			if err != nil {
 				return nil, err
@@ -238,15 +238,6 @@ func (p *prepared) aim(secure *tls.Config, urls ...string) error {
 		p.config.Targets = append(p.config.Targets, t)
 	}
 	return nil
-}
-
-func tenants(users []identity.User) []string {
-	var all []string
-	for _, u := range users {
-		all = append(all, u.Tenant)
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
 }
 
 // reachable checks that every --target is ready, before any slow preparation.

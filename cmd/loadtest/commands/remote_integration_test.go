@@ -19,8 +19,8 @@ func TestPagesOnARunningNode(t *testing.T) {
 	t.Parallel()
 	n, file := stand(t), scenarioFile(t, strings.NewReplacer("calendars: 0.05", "pages: 0.5", ", sse: 0.2", "").Replace(small))
 	for want, flags := range map[string][]string{
-		"give --issuer and --admin": nil,
-		"::1 cannot reach":          {"--admin", n.Admin, "--sources", "::1"},
+		"give --admin":     nil,
+		"::1 cannot reach": {"--admin", n.Admin, "--sources", "::1"},
 	} {
 		if _, err := loadtest(t, n.args("run", file, flags...)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

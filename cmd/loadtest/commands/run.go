@@ -129,6 +129,9 @@ func (o *Options) setUpFor(ctx context.Context, out io.Writer, s *scenario.Scena
 	if err != nil {
 		return nil, err
 	}
+	if got := p.config.People.Config.Tenants; got != s.Population.Tenants {
+		cli.Line(out, "! The tokens are of %s, which the test plays instead of the scenario's %d.", cli.Quantity(got, "tenant"), s.Population.Tenants)
+	}
 	o.warnOfUnmeasured(out)
 	if err := p.store(ctx, out); err != nil {
 		return nil, errors.Join(err, p.close(ctx.Err() == nil))
@@ -164,8 +167,8 @@ func (o *Options) needsOwnNodes(s *scenario.Scenario) error {
 		return nil
 	case len(s.Faults) > 0:
 		what = "kills and pauses nodes"
-	case s.Population.Pages > 0 && (o.Issuer == "" || len(o.Admin) == 0):
-		return fmt.Errorf("%s imports a directory for its pages into a test issuer's tenant: give --issuer and --admin, or set population.pages to 0", s.Name)
+	case s.Population.Pages > 0 && len(o.Admin) == 0:
+		return fmt.Errorf("%s imports a directory for its pages: give --admin, or set population.pages to 0", s.Name)
 	case s.Policy.Unlimited:
 		what = "lifts the quotas of publishes (policy.unlimited)"
 	case s.Population.Stored > s.Population.Users && s.Population.Virtual == 0:
@@ -246,6 +249,9 @@ func (o *Options) need(s *scenario.Scenario, people *scenario.People) target.Nee
 	need := target.Need{
 		Sockets: all(sockets(people)), Endpoints: all(endpoints), Pairs: all(pairs), Hosted: all(hosted), Users: s.Population.Users, Stored: s.Population.Stored,
 		OwnNode: len(o.Target) == 0, Nodes: s.Target.Nodes, Loopback: len(o.Target) == 0 || loopback(o.Target), Targets: max(len(o.Target), 1),
+	}
+	if s.Rooms.Followed {
+		need.Sockets += s.Population.Tenants
 	}
 	_, everywhere := people.Whole().Pairs()
 	need.Sources, need.Elsewhere = max(len(o.sources(s, need)), 1), all(everywhere-pairs)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"rollcall/load/identity"
@@ -15,20 +16,20 @@ import (
 // identities returns the users and their tokens for a test of running nodes, from the source that the flags select.
 func (o *Options) identities(ctx context.Context, p *prepared) (identity.People, error) {
 	needs := o.needs(p)
-	if p.config.People.Config.Virtual == 0 { // virtual users also need the tenant, which a login does not return
-		needs.Whose = func(ctx context.Context, token string) (string, error) {
-			return run.TryLogin(ctx, p.config.Targets[0], token)
-		}
+	by := &http.Client{Timeout: askTime, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: readsAtOnce}}
+	defer by.CloseIdleConnections()
+	needs.Whose = func(ctx context.Context, token string) (identity.User, error) {
+		return run.Whose(ctx, by, p.config.Targets[0], token)
 	}
 	switch {
 	case o.TokenFile != "" && o.TokenURL != "", o.TokenFile+o.TokenURL != "" && o.TokenCommand+o.Issuer != "":
 		return nil, errors.New("--issuer, --token-command, --token-file and --token-url are four sources of tokens: give one")
 	case o.TokenCommand != "":
-		return p.lasting(identity.RunCommand(ctx, o.TokenCommand, needs))
+		return p.adopt(identity.RunCommand(ctx, o.TokenCommand, needs))
 	case o.TokenFile != "":
-		return p.lasting(identity.ReadFile(ctx, o.TokenFile, needs))
+		return p.adopt(identity.ReadFile(ctx, o.TokenFile, needs))
 	case o.TokenURL != "":
-		return p.lasting(identity.Clients{TokenURL: o.TokenURL, File: o.Clients, Scopes: o.Scope, Audience: o.Audience}.Fetch(ctx, needs))
+		return p.adopt(identity.Clients{TokenURL: o.TokenURL, File: o.Clients, Scopes: o.Scope, Audience: o.Audience}.Fetch(ctx, needs))
 	case o.Issuer != "":
 		if o.issuerKey == nil {
 			var err error
@@ -43,8 +44,8 @@ func (o *Options) identities(ctx context.Context, p *prepared) (identity.People,
 	return identity.NewDev(ctx, o.Target[0], needs)
 }
 
-// lasting returns an error if a supplied token expires before the test ends.
-func (p *prepared) lasting(c *identity.Command, err error) (identity.People, error) {
+// adopt makes the tenants of supplied tokens those of the population. It returns an error if one expires before the test ends.
+func (p *prepared) adopt(c *identity.Command, err error) (identity.People, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -52,6 +53,7 @@ func (p *prepared) lasting(c *identity.Command, err error) (identity.People, err
 	if begins := measure.Later(time.Now().Add(s.Connect.Over), p.config.StartAt); c.Ends().Before(begins.Add(s.Duration + s.LongestSettle())) {
 		return nil, fmt.Errorf("a token ends at %s, before the test does: it needs tokens that live longer", c.Ends().Format(time.DateTime))
 	}
+	p.config.People = p.config.People.InTenants(c.Group(p.config.People.Config.Users))
 	return c, nil
 }
 

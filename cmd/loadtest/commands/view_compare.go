@@ -61,7 +61,7 @@ func judgement(d report.Difference) string {
 
 func cell(metric string, v float64, ok bool) string {
 	if !ok {
-		return "-"
+		return report.NotMeasured
 	}
 	return formatValue(metric, v)
 }

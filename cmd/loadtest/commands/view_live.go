@@ -11,6 +11,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"rollcall/load/measure"
+	"rollcall/load/report"
 	"rollcall/load/run"
 )
 
@@ -148,9 +149,14 @@ func (t table) View() tea.View {
 		}
 	}
 	row("%-11s %s", "problems", t.problems())
-	usage := fmt.Sprintf("the load tester %.2f CPU", p.OwnCPU)
+	usage := "the load tester " + report.NotMeasured
+	if p.OwnCPU > 0 {
+		usage = fmt.Sprintf("the load tester %.2f CPU", p.OwnCPU)
+	}
 	if p.Server != nil {
 		usage = fmt.Sprintf("nodes %.2f CPU  %s  %.0f sockets   %s", p.Server.CPU, formatSize(p.Server.Memory), p.Server.Sockets, usage)
+	} else if p.Unread {
+		usage = fmt.Sprintf("nodes %s   %s", report.NotMeasured, usage)
 	}
 	row("%-11s %s", "uses", usage)
 	if n := len(p.Faults); n > 0 {

@@ -41,6 +41,7 @@ func joined(moments []report.Moment) report.Moment {
 	m, _ := report.Sum(moments) // cannot fail: the histograms come from the recorder, not from a file
 	for _, x := range moments {
 		m.Seconds, m.Server, m.Waiting = m.Seconds+x.Seconds, x.Server, x.Waiting
+		m.Unread = x.Unread
 	}
 	return m
 }
@@ -73,6 +74,8 @@ func line(p run.Progress) string {
 	}
 	if p.Server != nil {
 		text += fmt.Sprintf("  node %.2f CPU %s", p.Server.CPU, formatSize(p.Server.Memory))
+	} else if p.Unread {
+		text += "  node " + report.NotMeasured
 	}
 	return text
 }

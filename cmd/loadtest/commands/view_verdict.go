@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -78,6 +79,9 @@ func printVerdict(w io.Writer, o *report.Outcome) {
 			fmt.Fprintf(&b, "  %-13s %s\n", row[0], strings.Join(cells, "   "))
 		}
 	}
+	if o.NodesUnread() {
+		fmt.Fprintf(&b, "  %-13s %s\n", "node", report.NotMeasured)
+	}
 	members(&b, o.Members)
 	b.WriteString("\n")
 	for _, v := range o.Verdicts {
@@ -108,7 +112,7 @@ func members(b *strings.Builder, all []report.Member) {
 			fmt.Fprintf(b, "    %-11s sockets %.0f   cpu %.2f   memory %s   watched %.0f   from other nodes %.0f messages/s, %s/s\n",
 				m.Name, m.Sockets, m.CPU, formatSize(m.Memory), m.Watched, m.Messages, formatSize(m.PeerBytes))
 		default:
-			fmt.Fprintf(b, "    %-11s not measured\n", m.Name)
+			fmt.Fprintf(b, "    %-11s %s: %s\n", m.Name, report.NotMeasured, cmp.Or(m.Problem, "the load has not begun"))
 		}
 	}
 }
@@ -151,7 +155,7 @@ func mark(o *report.Outcome, v report.Verdict) string {
 
 func measured(v report.Verdict) string {
 	if !v.Measured {
-		return "not measured"
+		return report.NotMeasured
 	}
 	return report.Rounded(v.Objective, v.Value, formatValue)
 }

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
+	"rollcall/cmd/cli"
 	"rollcall/cmd/serve"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
@@ -48,7 +48,7 @@ func (f *workerFlags) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(out, "playing part %s of %s\n", w.Part, p.Name)
+	cli.Line(out, "playing part %s of %s", w.Part, p.Name)
 	o := f.options(p, w)
 	outcome, ended := o.playPart(test, out, p)
 	if ended != nil && (test.Err() == nil || ctx.Err() != nil) { // otherwise the coordinator has ended it
@@ -56,6 +56,7 @@ func (f *workerFlags) Run(ctx context.Context, out io.Writer) error {
 	}
 	ended = cmp.Or(ended, context.Cause(test)) // the test may have been stopped after this part's load
 	if err := w.Finish(outcome); err != nil && outcome != nil {
+		makePlain(outcome)
 		return errors.Join(err, o.write(out, outcome))
 	}
 	return ended

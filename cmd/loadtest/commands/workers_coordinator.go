@@ -265,6 +265,7 @@ func (c *Coordinator) Combine(own run.Progress) run.Progress {
 	}
 	p.Moment, _ = report.Sum(moments) // a damaged histogram is left out here, and reported by the merge
 	p.Seconds, p.Server, p.Moment.Phase = own.Seconds, own.Server, p.Phase.String()
+	p.Unread = own.Unread
 	for _, w := range c.workers {
 		if p.Devices += w.last.Devices; w.last.Phase <= run.Load && time.Since(w.lastAt) > time.Duration(staleMoments*max(w.last.Seconds, 1))*time.Second {
 			continue // it hangs, so its devices are as good as disconnected

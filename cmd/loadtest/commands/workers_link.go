@@ -13,9 +13,11 @@ import (
 	"io"
 	"net"
 	"os"
+	"reflect"
 	"sync"
 	"time"
 
+	"rollcall/cmd/cli"
 	"rollcall/internal/pause"
 	"rollcall/load/report"
 	"rollcall/load/run"
@@ -106,6 +108,8 @@ func (l *link) receive() (m message, err error) {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		err = errors.New("its connection has ended")
 	}
+	plainTexts(reflect.ValueOf(m.Hello))
+	m.Stop = cli.Plain(m.Stop)
 	return m, err
 }
 

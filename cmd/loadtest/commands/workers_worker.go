@@ -6,7 +6,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"sync"
 	"time"
 
@@ -66,7 +68,7 @@ func attachWorker(ctx context.Context, c WorkerConfig, plan any) (*Worker, conte
 	return nil, nil, err
 }
 
-// dial tries again while nothing listens, so that workers and coordinator may start in any order.
+// dial tries again while no coordinator answers, so that workers and coordinator may start in any order.
 func dial(ctx context.Context, c WorkerConfig) (*link, error) {
 	config, err := secured(c.Secret)
 	if err != nil {
@@ -76,14 +78,14 @@ func dial(ctx context.Context, c WorkerConfig) (*link, error) {
 		return nil, fmt.Errorf("the coordinator's address must be HOST:PORT, not %q", c.Coordinator)
 	}
 	for first := true; ; first = false {
-		raw, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", c.Coordinator)
-		if err == nil {
-			conn := tls.Client(raw, config)
-			_ = conn.SetDeadline(time.Now().Add(workerSilence)) // fails only if the handshake will
-			if err := conn.HandshakeContext(ctx); err != nil {
-				return nil, errors.Join(fmt.Errorf("%s is not this test's coordinator: %w", c.Coordinator, err), raw.Close())
-			}
+		conn, err := handshake(ctx, c.Coordinator, config)
+		switch {
+		case err == nil:
 			return newLink(conn), nil
+		case ctx.Err() != nil:
+			return nil, context.Cause(ctx)
+		case !errors.Is(err, errNobody):
+			return nil, fmt.Errorf("%s is not this test's coordinator: %w", c.Coordinator, err)
 		}
 		if first {
 			c.Say("waiting for the coordinator: %v", err)
@@ -92,6 +94,28 @@ func dial(ctx context.Context, c WorkerConfig) (*link, error) {
 			return nil, context.Cause(ctx)
 		}
 	}
+}
+
+var errNobody = errors.New("nobody answers")
+
+// handshake returns errNobody unless the other side has said something wrong.
+func handshake(ctx context.Context, address string, config *tls.Config) (*tls.Conn, error) {
+	raw, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNobody, err)
+	}
+	conn := tls.Client(raw, config)
+	_ = conn.SetDeadline(time.Now().Add(workerSilence)) // fails only if the handshake will
+	if err = conn.HandshakeContext(ctx); err == nil {
+		return conn, nil
+	}
+	_ = raw.Close() // the handshake's error says more
+	_, reset := errors.AsType[*os.SyscallError](err)
+	if reset || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, os.ErrDeadlineExceeded) {
+		// A forwarded port accepts a connection before it knows whether anybody listens behind it.
+		return nil, fmt.Errorf("%w behind %s: %w", errNobody, address, err)
+	}
+	return nil, err
 }
 
 func (w *Worker) read(plans chan<- message) {
