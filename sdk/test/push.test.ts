@@ -30,7 +30,8 @@ after(async () => {
   issuer.close();
 });
 
-const access = (subject: string, scope: string) => ({ server: node.url as string, token: () => issuer.token(subject, scope) });
+const server = () => node.url as string;
+const access = (subject: string, scope: string) => ({ server: server(), token: () => issuer.token(subject, scope) });
 const as = (user: string) => access(user, 'Presence.Read.All Presence.ReadWrite');
 const backend = (scope = 'Presence.Devices.Read.All') => new Api(access('app', scope));
 const pushes = async (user: string) => (await whomToPush(backend(), [user])).includes(user);
