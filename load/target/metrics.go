@@ -211,7 +211,7 @@ func parseMetrics(text []byte, clustered bool) (Sample, error) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(bytes.NewReader(text))
 	if err != nil {
-		return Sample{}, fmt.Errorf("is garbled: %.200s", err)
+		return Sample{}, fmt.Errorf("is garbled: %.200s", err.Error())
 	}
 	var s Sample
 	var lacking []string

@@ -75,7 +75,7 @@ func TestMistakesOnTheCommandLineAreNamed(t *testing.T) {
 func TestListNamesTheChosenStories(t *testing.T) {
 	var out strings.Builder
 	testkit.Must(t, run(t.Context(), []string{"-list", "-run", "^sign-out"}, &out))
-	if got := out.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "sign-out-offline") {
+	if got := out.String(); strings.Count(got, "\n") != 3 || !strings.Contains(got, "sign-out-offline") {
 		t.Errorf("got:\n%s", got)
 	}
 }

@@ -17,11 +17,11 @@ const (
 	// Subscription is a webhook subscription. Its time is that of its creation or last renewal. It ends if a token that is
 	// now refused may have made it, and with the suspension or erasure of its tenant.
 	Subscription
+	// Session is a session of the page. Its time is Began. Lockouts and erasures end it.
+	Session
 	// Background is the session of a device in the background. Its time is that of its beginning. It ends like a Subscription,
 	// but outlasts a withdrawal, since it shows its device nothing.
 	Background
-	// Session is a session of the page. Its time is Began. Lockouts and erasures end it.
-	Session
 )
 
 // Subject is the holder of a credential.
