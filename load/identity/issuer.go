@@ -130,8 +130,13 @@ func (i *Issuer) Reader(tenant string) (string, error) {
 	return i.application(tenant, "Presence.Read.All")
 }
 
-func (i *Issuer) application(tenant, role string) (string, error) {
-	return i.sign(map[string]any{"tid": tenant, "azp": "loadtest", "idtyp": "app", "roles": []string{role}})
+// Backend signs a token of an application that may read the tenant's devices and changes, and publish calls.
+func (i *Issuer) Backend(tenant string) (string, error) {
+	return i.application(tenant, "Presence.Read.All", "Presence.Devices.Read.All", "Presence.Changes.Read.All", "Presence.Sources.ReadWrite.All")
+}
+
+func (i *Issuer) application(tenant string, roles ...string) (string, error) {
+	return i.sign(map[string]any{"tid": tenant, "azp": "loadtest", "idtyp": "app", "roles": roles})
 }
 
 func (i *Issuer) sign(claims map[string]any) (string, error) {

@@ -114,6 +114,15 @@ func (l *Ledger) Answered(user int32, version uint64) (was Publish, next *Publis
 	return was, u.advance(), true
 }
 
+// Stored records the answer to a publish that has not passed through Begin.
+func (l *Ledger) Stored(user int32, version uint64, due time.Time) {
+	u := &l.users[user]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	state, _ := u.intent.state()
+	u.store(answeredPublish{version, due.Sub(l.base)}, state)
+}
+
 // store records an answer, whose version should show the given state. u.mu must be held.
 func (u *publisher) store(p answeredPublish, s State) {
 	if p.version > u.answered() {
@@ -201,7 +210,7 @@ func (l *Ledger) Delivered(user int32, had, version uint64, availability []byte)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	var s Delivery
-	if u.open && version > u.answered() && string(availability) == u.inFlight.State.Availability() {
+	if u.open && version > u.answered() && string(availability) == u.intent.with(u.inFlight.State).Availability.String() {
 		s.Due = u.inFlight.Due
 	}
 	if len(u.answeredRing) == keptAnswers && version < u.answeredRing[u.oldest].version {
@@ -218,6 +227,10 @@ func (l *Ledger) Delivered(user int32, had, version uint64, availability []byte)
 				s.First = due
 			}
 		}
+	}
+	if s.Due.IsZero() && u.intent.explains(had, version, availability) {
+		// The change is of a phone or a call whose answer has not come, or of a hello, which gets none.
+		s.Due = l.base.Add(u.intent.due)
 	}
 	if s.First.IsZero() {
 		s.First = s.Due

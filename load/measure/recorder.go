@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"rollcall/load/scenario"
 )
 
 // Latency identifies a histogram. Its String is the name used in objectives.
 type Latency uint8
 
-// The histograms.
+// The histograms, in the order of their names in scenario.Latencies.
 const (
 	Acked      Latency = iota // from a publish's due time to the node's response
 	Received                  // from a publish's due time to its arrival at each watcher who looks
@@ -25,16 +27,20 @@ const (
 	Bystanders                // like Received, without users who are logging in, hot, or on a faulted node
 	Rooms                     // from the due time of a move or a change of typing to each member who is shown it
 	Held                      // like Received for quiet watchers, from the oldest change that they lacked
+	Returned                  // from a phone's return to the foreground until it is current
+	Read                      // from the due time of a backend's read to its answer
+	Posted                    // from the due time of a backend's publish to its answer
+	Feed                      // from a change's due time to its line in the change feed
 	latencies
 )
 
 func (l Latency) String() string {
-	return [latencies]string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders", "rooms", "held"}[l]
+	return scenario.Latencies[l]
 }
 
 // All returns all histograms in order.
 func All() []Latency {
-	return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag, Timer, Bystanders, Rooms, Held}
+	return []Latency{Acked, Received, Ready, Resumed, Staleness, Lag, Timer, Bystanders, Rooms, Held, Returned, Read, Posted, Feed}
 }
 
 // Counter identifies a counter. Its String is the name used in objectives.
@@ -70,13 +76,15 @@ const (
 	Unchanged       // deliveries that changed nothing visible and match no publish
 	FalseOffline    // people shown as Offline while they were connected or reconnecting
 	FalseDepartures // times that a view of a room lost a member who had not left
+	Backgrounds     // moves of phones to the background that a node has confirmed
+	WrongReads      // users whom a read showed with an outdated state or with wrong devices
 	counters
 )
 
 var counterNames = [counters]string{
 	"published", "answered", "delivered", "coalesced", "other", "late", "duplicated", "reordered", "resent", "denied",
 	"unsent", "connected", "resumes", "snapshots", "disconnected", "failed_connects", "publish_errors", "repeated", "outdated", "renewed", "moves", "batches", "acks", "bytes_in",
-	"replaced", "unchanged", "false_offline", "false_departures",
+	"replaced", "unchanged", "false_offline", "false_departures", "backgrounds", "wrong_reads",
 }
 
 func (c Counter) String() string { return counterNames[c] }
@@ -177,7 +185,7 @@ func (r *Recorder) Restart(now time.Time) {
 	for c := range r.base {
 		r.base[c] = r.counts[c].Load()
 		switch Counter(c) {
-		case Connected, FailedConnects, Denied, Reordered, Duplicated, Unchanged, FalseOffline, FalseDepartures:
+		case Connected, FailedConnects, Denied, Reordered, Duplicated, Unchanged, FalseOffline, FalseDepartures, WrongReads:
 			r.base[c] = 0
 		}
 	}

@@ -29,10 +29,11 @@ const (
 
 // intent is what the scenario has last made each source of a user publish.
 type intent struct {
-	status [sources]sourceStatus
-	states [sources]scenario.State
-	due    time.Duration // of the last publish, as an offset from Ledger.base
-	before uint64        // the user's newest version when the state that follows from the sources last changed
+	status  [sources]sourceStatus
+	states  [sources]scenario.State
+	due     time.Duration // of the last publish, as an offset from Ledger.base
+	before  uint64        // the user's newest version when the state that follows from the sources last changed
+	inHello bool          // a state has been sent in a hello, so not every change has a known version
 }
 
 var offline = State{presence.Offline, presence.ActOffline}
@@ -62,6 +63,24 @@ func (n intent) with(s scenario.State) State {
 	n.status[Primary], n.states[Primary] = published, s
 	state, _ := n.state()
 	return state
+}
+
+// explains reports whether a watcher's step from one version to another is the last change that the sources have caused.
+func (n *intent) explains(had, version uint64, availability []byte) bool {
+	if n.due == 0 || had > n.before || version <= n.before {
+		return false
+	}
+	s, known := n.state()
+	return known && string(availability) == s.Availability.String()
+}
+
+// SetInHello is like Set for a state that gets no answer.
+func (l *Ledger) SetInHello(user int32, source Source, s scenario.State, due time.Time) {
+	l.Set(user, source, s, due)
+	u := &l.users[user]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.intent.inHello = true
 }
 
 // Set records that a source of the user sends a state.
@@ -116,6 +135,7 @@ type Truth struct {
 
 	Expected State // what follows from the scenario, unless the user fades
 	Known    bool  // false if Expected is in doubt
+	ByState  bool  // versions do not tell whether a watcher is current, so it must show Expected
 	Changed  int64 // when the user's last publish was due, in Unix microseconds
 }
 
@@ -126,6 +146,7 @@ func (l *Ledger) Truth(user int32) Truth {
 	defer u.mu.Unlock()
 	t := Truth{Needed: max(u.owed, u.answered()), Version: u.newest, Changed: l.base.Add(u.intent.due).UnixMicro()}
 	t.Expected, t.Known = u.intent.state()
+	t.ByState = t.Known && u.intent.inHello
 	t.Enough = t.Needed
 	if u.visible.version >= u.newest {
 		t.Newest, t.Enough = u.visible.state, min(u.answered(), u.required())

@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -21,7 +22,7 @@ type backend struct {
 // followAgain is the time after which a backend replaces a stream that has ended.
 const followAgain = time.Second
 
-var errNoBackends = errors.New("rooms.followed needs tokens of applications, which only the load tester's own issuer signs")
+var errNoBackends = errors.New("a backend needs tokens of applications, which only the load tester's own issuer signs")
 
 // startBackends has the rooms of each tenant followed until the run ends, if the scenario asks for that.
 func (r *Run) startBackends() error {
@@ -38,8 +39,8 @@ func (r *Run) startBackends() error {
 		r.backends = append(r.backends, b)
 		r.wg.Go(func() {
 			for turn := i; r.ctx.Err() == nil; turn++ {
-				_ = b.follow(r.ctx, r.cfg.Targets[turn%len(r.cfg.Targets)], issuer) // a backend without a stream counts as lost
-				_ = pause.For(r.ctx, followAgain)                                   // the loop ends with r.ctx
+				_ = b.follow(r.ctx, r.cfg.Targets[turn%len(r.cfg.Targets)], r.router.source(int32(i)), issuer) // a backend without a stream counts as lost
+				_ = pause.For(r.ctx, followAgain)                                                              // the loop ends with r.ctx
 			}
 		})
 	}
@@ -47,7 +48,7 @@ func (r *Run) startBackends() error {
 }
 
 // follow reads one stream to its end.
-func (b *backend) follow(ctx context.Context, from socket.Target, issuer *identity.Issuer) error {
+func (b *backend) follow(ctx context.Context, from socket.Target, source netip.Addr, issuer *identity.Issuer) error {
 	b.mu.Lock()
 	b.node = from.URL
 	b.mu.Unlock()
@@ -57,7 +58,7 @@ func (b *backend) follow(ctx context.Context, from socket.Target, issuer *identi
 	}
 	dialing, cancel := context.WithTimeout(ctx, dialTime)
 	defer cancel()
-	stream, err := socket.DialRooms(dialing, from, token)
+	stream, err := socket.DialRooms(dialing, from, source, token)
 	if err != nil {
 		return err
 	}

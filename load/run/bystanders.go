@@ -13,7 +13,7 @@ import (
 // recordBystander records a delivery's latency if no login or fault has affected either device. c.mu must be held.
 func (c *client) recordBystander(user int32, due, now time.Time) {
 	r := c.run
-	if at := r.moment(due); !c.quiet() && c.isBystander(at) && r.desktop(user).isBystander(at) && !slices.Contains(r.cfg.People.Hot, user) {
+	if at := r.moment(due); !c.quiet() && c.isBystander(at) && r.primary(user).isBystander(at) && !slices.Contains(r.cfg.People.Hot, user) {
 		r.recorder.Record(measure.Bystanders, c.index, now.Sub(due))
 	}
 }
@@ -23,8 +23,8 @@ func (c *client) isBystander(at moment) bool {
 	return from != 0 && from <= at
 }
 
-// desktop returns the device that publishes for a user.
-func (r *Run) desktop(user int32) *client { return &r.clients[r.cfg.People.First[user]] }
+// primary returns the device that publishes a user's changes.
+func (r *Run) primary(user int32) *client { return &r.clients[r.cfg.People.First[user]] }
 
 // excuse records that the scenario has taken the device offline on purpose, so it is no longer a bystander. c.mu must
 // be held.
@@ -83,7 +83,7 @@ func (r *Run) checkOffline(user int32, version uint64) {
 	if !r.cfg.People.Plays(user) {
 		return
 	}
-	c := r.desktop(user)
+	c := r.primary(user)
 	if online := c.onlineVersion.Load(); online != 0 && version > online && !c.shownOffline.Swap(true) {
 		r.recorder.Add(measure.FalseOffline, 1)
 	}

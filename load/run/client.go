@@ -18,7 +18,7 @@ import (
 type stage uint8
 
 const (
-	absent     stage = iota // not logged in, or logged out
+	absent     stage = iota // not logged in, or kept away by the scenario
 	backingOff              // waiting to retry
 	dialling                // waiting for a connector goroutine, or for the handshake
 	helloSent               // waiting for the welcome
@@ -77,6 +77,7 @@ type client struct {
 	transport     transport // nil while disconnected
 	lostTransport transport // the connection cut by a simulated outage; closed when the outage ends
 	page          *Page     // nil unless the device is an open page
+	phone         *phone    // nil unless the device is a phone that publishes
 	session       connstate.Session
 	place         *connstate.PlaceSeeker // nil until the device has dialled a WebSocket
 	attemptAt     moment                 // when the current connection attempt was due
@@ -106,8 +107,8 @@ type client struct {
 
 func (c *client) device() scenario.Device { return c.run.cfg.People.Devices[c.index] }
 
-// publishes reports whether this is the one device that publishes for its user.
-func (c *client) publishes() bool { return c.device().Kind == scenario.Desktop }
+// publishes reports whether this is the one device that publishes its user's changes.
+func (c *client) publishes() bool { return c.index == c.run.cfg.People.First[c.user] }
 
 // virtual reports whether the device is a virtual endpoint, which needs no socket.
 func (c *client) virtual() bool { return c.run.cfg.People.Virtual[c.user] }
@@ -117,11 +118,11 @@ func (c *client) speaksJSON() bool {
 	return c.page != nil || float64(uint32(c.index)*2246822519) < c.run.cfg.Scenario.Clients.JSON*(1<<32) // a hash, as in usesEvents
 }
 
-// quiet reports whether nobody looks at the device. Only a prompt socket can say so.
+// quiet reports whether nobody looks at the device. Only a prompt socket can say so, and a phone would be in the background.
 func (c *client) quiet() bool {
 	cfg := &c.run.cfg
 	chosen := float64(uint32(c.index)*3266489917) < cfg.Scenario.Clients.Quiet*(1<<32) // a hash, as in usesEvents
-	return chosen && c.slow == prompt && !c.virtual() && !cfg.usesEvents(c.index)
+	return chosen && c.slow == prompt && c.phone == nil && !c.virtual() && !cfg.usesEvents(c.index)
 }
 
 // deliveries returns the histogram of the changes that reach the device.
@@ -215,8 +216,8 @@ func (c *client) depart() {
 	if c.stage != absent && !c.wasReady {
 		c.run.waiting.Add(-1)
 	}
-	if c.publishes() {
-		c.run.ledger.Doubt(c.user, measure.Primary)
+	if c.publishes() || c.phone != nil {
+		c.run.ledger.Doubt(c.user, c.source())
 	}
 	c.excuse()
 	c.excuseMember(time.Now().Add(forever))
@@ -281,9 +282,10 @@ func (c *client) disconnect(to stage) {
 		c.transport.close()
 		c.transport = nil
 	}
-	if c.member() != nil {
-		c.member().Disconnect(time.Now())
+	for _, m := range c.members() {
+		m.Disconnect(time.Now())
 	}
+	c.repeatFarewell() // on the next connection
 	c.run.wheel.Stop(&c.timer)
 	if to == absent {
 		c.closeLost()

@@ -17,15 +17,17 @@ import (
 
 // Crowd is the people in rooms. It is safe for concurrent use.
 type Crowd struct {
-	Members []*Member // those that this machine plays, in a random order
-	byUser  []*Member
-	byMRI   map[string]*Member
+	Members []*Member          // those that this machine plays, in a random order
+	byUser  []*Member          // each person's first seat
+	byMRI   map[string]*Member // likewise
 }
 
-// Member is a person in a room, with one device. Its methods need the device's lock.
+// Member is a person in one room, with one device. Its methods need the device's lock.
 type Member struct {
 	User   int32
-	remote bool // another machine plays the member, so its stay is not known
+	seats  []*Member // the person in each of their rooms
+	slot   int       // the index in seats. Each slot has its own rooms, so nobody is twice in one
+	remote bool      // another machine plays the member, so its stay is not known
 	crowd  *Crowd
 	mri    string
 	rooms  *span // of the member's tenant
@@ -43,29 +45,39 @@ type span struct {
 type stay struct {
 	room             int
 	typing           bool
+	away             bool      // the phone is in the background, so the member departs at some time
 	entered, changed time.Time // when entering, and the last change of any kind, were due
 	excusedUntil     time.Time // a departure before this time is right
 }
 
-// newCrowd puts so many of the users into rooms of the given size. A room never spans tenants, so each tenant's last may be
-// smaller.
-func newCrowd(users []identity.User, members, size int, random *rand.Rand) *Crowd {
+// newCrowd puts so many of the users into each rooms of the given size. A room never spans tenants, so each tenant's last may
+// be smaller.
+func newCrowd(users []identity.User, members, each, size int, random *rand.Rand) *Crowd {
 	c, tenants := &Crowd{byUser: make([]*Member, len(users)), byMRI: map[string]*Member{}}, map[string][]*Member{}
 	for _, u := range random.Perm(len(users))[:members] {
-		m := &Member{User: int32(u), crowd: c, mri: users[u].MRI}
-		c.byUser[u], c.byMRI[m.mri] = m, m
-		c.Members, tenants[users[u].Tenant] = append(c.Members, m), append(tenants[users[u].Tenant], m)
+		seats := make([]*Member, each)
+		for slot := range seats {
+			seats[slot] = &Member{User: int32(u), seats: seats, slot: slot, crowd: c, mri: users[u].MRI}
+		}
+		c.byUser[u], c.byMRI[users[u].MRI] = seats[0], seats[0]
+		c.Members, tenants[users[u].Tenant] = append(c.Members, seats...), append(tenants[users[u].Tenant], seats[0])
 	}
 	first := 0
 	for _, u := range users {
 		own := tenants[u.Tenant]
 		delete(tenants, u.Tenant)
-		rooms := &span{u.Tenant, first, (len(own) + size - 1) / size}
-		for i, m := range own {
-			m.rooms = rooms
-			m.stay.Store(&stay{room: first + i/size})
+		for slot := 0; slot < each && len(own) > 0; slot++ {
+			if slot > 0 {
+				// People meet others in each of their rooms.
+				random.Shuffle(len(own), func(i, j int) { own[i], own[j] = own[j], own[i] })
+			}
+			rooms := &span{u.Tenant, first, (len(own) + size - 1) / size}
+			for i, m := range own {
+				m.seats[slot].rooms = rooms
+				m.seats[slot].stay.Store(&stay{room: first + i/size})
+			}
+			first += rooms.count
 		}
-		first += rooms.count
 	}
 	// The members were dealt in this order, so acting in it would put the whole load on one room after another.
 	random.Shuffle(len(c.Members), func(i, j int) { c.Members[i], c.Members[j] = c.Members[j], c.Members[i] })
@@ -80,8 +92,21 @@ func (c *Crowd) Keep(plays func(user int32) bool) {
 	})
 }
 
-// Member returns nil unless the user is in a room.
-func (c *Crowd) Member(user int32) *Member { return c.byUser[user] }
+// Seats returns the user as a member of each of their rooms.
+func (c *Crowd) Seats(user int32) []*Member {
+	if c.byUser[user] == nil {
+		return nil
+	}
+	return c.byUser[user].seats
+}
+
+// named returns the person with the given MRI as a member of the rooms that m can be in, or nil.
+func (m *Member) named(mri string) *Member {
+	if other := m.crowd.byMRI[mri]; other != nil {
+		return other.seats[m.slot]
+	}
+	return nil
+}
 
 func (m *Member) change(edit func(*stay)) {
 	s := *m.stay.Load()
@@ -126,3 +151,8 @@ func (m *Member) Move(lot int, due time.Time) bool {
 
 // Excuse records that the others may rightly see the member depart until the given time.
 func (m *Member) Excuse(until time.Time) { m.change(func(s *stay) { s.excusedUntil = until }) }
+
+// SetAway records that the member's phone goes to the background or returns, and excuses a departure until the given time.
+func (m *Member) SetAway(away bool, until time.Time) {
+	m.change(func(s *stay) { s.away, s.excusedUntil = away, until })
+}

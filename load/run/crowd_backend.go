@@ -3,6 +3,7 @@ package run
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -17,7 +18,7 @@ type Backend struct {
 }
 
 type seat struct {
-	member *Member
+	member *Member // the person's first
 	room   string
 }
 
@@ -36,7 +37,7 @@ func (c *Crowd) Backends() (all []*Backend) {
 			}
 		}
 		if !m.remote {
-			b.members = append(b.members, m)
+			b.members = append(b.members, m.seats...)
 		}
 	}
 	return all
@@ -81,14 +82,15 @@ func (b *Backend) Flaw(all truths) (f flaw, wrong bool) {
 		return flaw{user: nobody, shown: "no list", expected: "all members", since: b.resetAt}, true
 	}
 	for _, m := range b.members {
-		if !b.present[seat{m, m.Room()}] && !all.doubtful(m) {
+		if !b.present[seat{m.seats[0], m.Room()}] && !all.doubtful(m) {
 			f = all.memberFlaw(m, "nothing", "the entry")
 			f.room = m.Room()
 			return f, true
 		}
 	}
 	for s := range b.present {
-		if s.member.rooms.tenant != b.Tenant || s.room != s.member.Room() && !all.doubtful(s.member) {
+		there := slices.ContainsFunc(s.member.seats, func(m *Member) bool { return m.Room() == s.room })
+		if s.member.rooms.tenant != b.Tenant || !there && !all.doubtful(s.member) {
 			f = all.memberFlaw(s.member, "an entry", "the departure")
 			f.room = s.room
 			return f, true

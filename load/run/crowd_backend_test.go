@@ -11,7 +11,7 @@ import (
 
 func TestBackendIsRightOnlyWithEverybodyInTheTrueRoom(t *testing.T) {
 	users := []identity.User{{Tenant: "t", MRI: "a"}, {Tenant: "t", MRI: "b"}, {Tenant: "u", MRI: "c"}}
-	c := newCrowd(users, len(users), 2, rand.New(rand.NewPCG(1, 1)))
+	c := newCrowd(users, len(users), 1, 2, rand.New(rand.NewPCG(1, 1)))
 	line := func(kind, user, room string) string {
 		return fmt.Sprintf(`{"type":%q,"room":%q,"member":{"user":%q}}`, kind, room, user)
 	}

@@ -9,7 +9,9 @@ import (
 type Stay struct {
 	User    int32
 	MRI     string
+	Slot    int
 	Room    int
+	Away    bool
 	Typing  bool
 	Changed time.Time
 
@@ -28,7 +30,7 @@ const noViewer = -1
 func (m *Member) Stay(viewer int) *Stay {
 	own, v := m.stay.Load(), &m.view
 	s := &Stay{
-		User: m.User, MRI: m.mri, Room: own.room, Typing: own.typing, Changed: own.changed,
+		User: m.User, MRI: m.mri, Slot: m.slot, Room: own.room, Away: own.away, Typing: own.typing, Changed: own.changed,
 		Viewer: viewer, LoadedAt: v.since, LostAt: v.lostAt, Total: v.total, Listed: map[int32]shownState{},
 	}
 	for other, r := range v.listed {
@@ -42,20 +44,24 @@ func (m *Member) Stay(viewer int) *Stay {
 
 // crowdOf returns the members that have ended with the stays of all parts, in their order.
 func crowdOf(all []*Stay) (*Crowd, error) {
-	c, byUser := &Crowd{}, map[int32]*Member{}
+	type key struct {
+		user int32
+		slot int
+	}
+	c, seats := &Crowd{}, map[key]*Member{}
 	for _, s := range all {
 		m := &Member{User: s.User, mri: s.MRI}
-		m.stay.Store(&stay{room: s.Room, typing: s.Typing, changed: s.Changed})
+		m.stay.Store(&stay{room: s.Room, away: s.Away, typing: s.Typing, changed: s.Changed})
 		c.Members = append(c.Members, m)
-		byUser[s.User] = m
+		seats[key{s.User, s.Slot}] = m
 	}
 	for i, s := range all {
 		v := roomView{since: s.LoadedAt, lostAt: s.LostAt, total: s.Total, listed: map[*Member]roomRow{}}
 		for user, state := range s.Listed {
-			v.listed[byUser[user]] = roomRow{state: state}
+			v.listed[seats[key{user, s.Slot}]] = roomRow{state: state}
 		}
 		for _, user := range s.Typists {
-			v.typing = append(v.typing, byUser[user])
+			v.typing = append(v.typing, seats[key{user, s.Slot}])
 		}
 		if _, unknown := v.listed[nil]; unknown || slices.Contains(v.typing, nil) {
 			return nil, errDamagedEnding

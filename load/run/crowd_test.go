@@ -103,7 +103,7 @@ func TestViewsAreJudged(t *testing.T) {
 			for u := range 4 * c.size {
 				users = append(users, identity.User{Tenant: fmt.Sprint(u % 2), MRI: fmt.Sprint(u)})
 			}
-			all := newCrowd(users, len(users), c.size, rand.New(rand.NewPCG(1, 1)))
+			all := newCrowd(users, len(users), 1, c.size, rand.New(rand.NewPCG(1, 1)))
 			s := &scene{T: t, truths: allBusy(len(users)), members: all.Truth(nil).rooms[0]}
 			for _, m := range s.members {
 				m.view.since = start

@@ -32,7 +32,7 @@ func (c *Crowd) Truth(all truths) roomTruth {
 }
 
 // doubtful reports whether it is right both to list the member and not to.
-func (all truths) doubtful(m *Member) bool { return !all[m.User].Known }
+func (all truths) doubtful(m *Member) bool { return !all[m.User].Known || m.stay.Load().away }
 
 // memberFlaw returns the flaw of a view that lacks the member's last move or change of typing.
 func (all truths) memberFlaw(m *Member, shown, expected string) flaw {

@@ -60,7 +60,7 @@ func (m *Member) Apply(f *messages.RoomView, now time.Time, delay func(time.Dura
 		}
 	}
 	for _, shown := range f.Members {
-		other, err := m.crowd.identify(shown)
+		other, err := m.identify(shown)
 		if err != nil {
 			return 0, err
 		}
@@ -74,7 +74,7 @@ func (m *Member) Apply(f *messages.RoomView, now time.Time, delay func(time.Dura
 		delete(v.kept, other)
 	}
 	for _, mri := range f.Left {
-		other := m.crowd.byMRI[mri]
+		other := m.named(mri)
 		r, known := v.listed[other]
 		if !known {
 			return 0, fmt.Errorf("%s has left %s, but was not listed", mri, f.Room)
@@ -95,12 +95,12 @@ func (v *roomView) restart(now time.Time, grace time.Duration) {
 	*v = roomView{since: now, listed: map[*Member]roomRow{}, kept: v.listed, keptUntil: v.lostAt.Add(grace)}
 }
 
-func (c *Crowd) identify(shown *messages.RoomMember) (*Member, error) {
-	m := c.byMRI[shown.User]
-	if m == nil || shown.Data != m.data() {
+func (m *Member) identify(shown *messages.RoomMember) (*Member, error) {
+	other := m.named(shown.User)
+	if other == nil || shown.Data != other.data() {
 		return nil, fmt.Errorf("%s with the data %s is no member", shown.User, shown.Data)
 	}
-	return m, nil
+	return other, nil
 }
 
 // applyTyping replaces the typists. A full list may have others waiting, so its changes are not timed.
@@ -108,7 +108,7 @@ func (m *Member) applyTyping(list []*messages.RoomMember, shows func(*Member, fu
 	before, after := m.view.typing, make([]*Member, len(list))
 	for i, shown := range list {
 		var err error
-		if after[i], err = m.crowd.identify(shown); err != nil {
+		if after[i], err = m.identify(shown); err != nil {
 			return err
 		}
 	}

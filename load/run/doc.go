@@ -19,6 +19,9 @@
 // user's previous publish. In a closed loop, each publish waits for an earlier one to complete. That finds the maximum
 // throughput, but its latencies are those of a saturated node.
 //
+// A phone may go to the background and return (phone.go), and a backend may read, publish and follow the change feed
+// (application.go, feed.go).
+//
 // A ramp repeats the load and quiet phases at rising rates. A test can be split into parts, each of which simulates
 // some of the users; Merge combines their outcomes. A run is invalid if the load tester was the bottleneck or there was
 // no load.

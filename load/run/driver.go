@@ -22,7 +22,10 @@ func (r *Run) load(ctx context.Context, logins, events iter.Seq[scenario.Event])
 	began := time.Now()
 	ctx, cancel := context.WithTimeoutCause(ctx, s.Duration, errOver)
 	defer cancel()
-	parts := []func(){func() { r.drive(ctx, began, events) }}
+	parts := []func(){
+		func() { r.drive(ctx, began, events) },
+		func() { r.drive(ctx, began, r.cfg.People.ProductEvents(s.Phones, s.Backend, s.Duration)) },
+	}
 	if s.Connect.Measured {
 		parts = append(parts, func() { r.drive(ctx, began, logins) })
 	}
@@ -130,10 +133,16 @@ func (r *Run) do(e scenario.Event, due time.Time) {
 		for d := from; d < to; d++ {
 			r.clients[d].logout()
 		}
+	case scenario.ToBackground:
+		r.clients[e.Device].toBackground(due, e.Cold)
+	case scenario.ToForeground:
+		r.clients[e.Device].toForeground(due)
+	case scenario.Read, scenario.ReadDevices, scenario.StartCall, scenario.EndCall:
+		r.application.request(e.Action, e.User, due)
 	}
 }
 
-// reportInput makes each desktop report user input once per Activity.InputEvery, spread evenly over that interval.
+// reportInput makes each device that has a state report user input once per Activity.InputEvery, spread evenly over that interval.
 func (r *Run) reportInput(ctx context.Context) {
 	every, began := r.cfg.Scenario.Activity.InputEvery, time.Now()
 	for done := 0; every > 0 && pause.For(ctx, wheelTick) == nil; {
@@ -149,8 +158,11 @@ func (r *Run) reportInput(ctx context.Context) {
 // input reports user input. If no node confirms it, the device repeats it on its next connection, or its user would
 // fade to idle. c.mu must be held.
 func (c *client) input() {
+	if !c.inUse() {
+		return
+	}
 	c.usedAt, c.inputOwed = c.run.moment(time.Now()), c.wasReady
-	if c.stage == ready && c.publishes() && c.slow != stopped {
+	if c.stage == ready && (c.publishes() || c.phone != nil) && c.slow != stopped {
 		c.transport.active()
 	}
 }

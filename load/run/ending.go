@@ -74,7 +74,7 @@ func (r *Run) ending() *ending {
 	var pages Sightings
 	r.eachClient(func(c *client) {
 		if !c.judged() {
-			if m := c.member(); m != nil {
+			for _, m := range c.members() {
 				e.Stays = append(e.Stays, m.Stay(noViewer))
 			}
 			return
@@ -89,11 +89,17 @@ func (r *Run) ending() *ending {
 		if c.page != nil {
 			pages.Add(c.page, viewer)
 		}
-		if m := c.member(); m != nil {
+		for _, m := range c.members() {
 			e.Stays = append(e.Stays, m.Stay(viewer))
 		}
 	})
 	e.Pages = pages.All
+	r.application.eachFeed(func(v viewer, view []watched) {
+		for _, w := range view {
+			watch(len(e.Viewers), w)
+		}
+		e.Viewers = append(e.Viewers, v)
+	})
 	return e
 }
 

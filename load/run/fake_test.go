@@ -45,7 +45,9 @@ type fakeNode struct {
 	renewed       []string             // the tokens received in renewals
 	left          map[string]time.Time // when a user's last connection ended
 	clock         uint64               // the time in the welcome
-	dates         []uint64             // the times in all writes
+	deafToHellos  bool                 // the state in a hello is not published
+	hellos        []*messages.Hello
+	dates         []uint64 // the times in all writes
 }
 
 // peer is a connection; its fields are guarded by the node's mu.
@@ -104,7 +106,9 @@ func (n *fakeNode) handle(p *peer, f *messages.ClientFrame) {
 		n.peers[p] = true
 		n.send(p, &messages.ServerFrame{Time: n.clock, Frame: &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
 			Session: "s-" + p.user + x.Hello.Endpoint, Watching: uint32(len(n.kept)), PingAfterMs: n.pingAfterMs, LazyAcks: n.pingAfterMs > 0,
+			Present: x.Hello.Availability != "",
 		}}})
+		n.takeWishes(p, x.Hello)
 		if n.welcomed != nil {
 			n.welcomed(p)
 		}
@@ -115,6 +119,9 @@ func (n *fakeNode) handle(p *peer, f *messages.ClientFrame) {
 		}
 	case *messages.ClientFrame_Activity:
 		n.active[p.user] = x.Activity.Active
+		if x.Activity.BackgroundMs > 0 {
+			n.publish(p, f.Id, &messages.SourcePublish{Availability: "Away", Activity: "Away"})
+		}
 	case *messages.ClientFrame_Token:
 		n.renewed = append(n.renewed, x.Token.Token)
 		n.send(p, &messages.ServerFrame{Id: f.Id, Frame: &messages.ServerFrame_Done{Done: &messages.Done{}}})
@@ -128,6 +135,16 @@ func (n *fakeNode) handle(p *peer, f *messages.ClientFrame) {
 		n.batch(p, items)
 	case *messages.ClientFrame_Publish:
 		n.publish(p, f.Id, x.Publish)
+	}
+}
+
+func (n *fakeNode) takeWishes(p *peer, h *messages.Hello) {
+	n.hellos = append(n.hellos, h)
+	if h.Availability != "" && !n.deafToHellos {
+		n.publish(p, 0, &messages.SourcePublish{Availability: h.Availability, Activity: h.Activity})
+	}
+	if h.WatchList != nil {
+		n.handle(p, &messages.ClientFrame{Frame: &messages.ClientFrame_Watch{Watch: &messages.WatchRequest{Add: h.WatchList.Users}}})
 	}
 }
 
@@ -151,7 +168,7 @@ func (n *fakeNode) publish(p *peer, id uint64, s *messages.SourcePublish) {
 		return
 	}
 	n.version += 10
-	n.states[p.user] = &messages.PresenceItem{User: p.user, Version: 100 + n.version, Availability: s.Availability}
+	n.states[p.user] = &messages.PresenceItem{User: p.user, Version: 100 + n.version, Availability: s.Availability, Activity: s.Activity}
 	for q := range n.peers {
 		if !q.watches[p.user] {
 			continue

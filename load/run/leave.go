@@ -26,6 +26,7 @@ func (r *Run) leave(ctx context.Context, finished bool) {
 	r.await(r.conflict.otherNotified)
 	r.enter(Leaving)
 	if r.cfg.SignOut {
+		r.application.endCalls()
 		r.signOut(ctx)
 	}
 	for d := range r.clients {

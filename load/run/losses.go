@@ -13,7 +13,8 @@ import (
 // One rule decides what is lost: a viewer lacks something that the scenario has left certain.
 //
 //   - A device that the scenario keeps away is absent, and is no viewer. One that the nodes keep out lacks everything.
-//   - If that device has published, its user's state is in doubt, and any view of the user is right.
+//   - If that device has published, and is not Away in the background, its user's state is in doubt, and any view of the
+//     user is right.
 //   - A change that no publish explains counts only if it came before the end of the load, and so had the time to arrive.
 
 // viewer is a device, or a stream that a backend follows.
@@ -98,11 +99,16 @@ type truths []measure.Truth
 // watchFlaw compares the version and the state that a watcher has of a user with the truth.
 func (all truths) watchFlaw(user int32, version uint64, shown shownState) (f flaw, wrong bool) {
 	t := &all[user]
-	if !t.Behind(version, shown) {
+	switch {
+	case t.Behind(version, shown):
+		f = flaw{user: user, shown: shown.String(), expected: t.Newest.String(), lacks: t.Version}
+		f.since = time.UnixMilli(presence.Version(t.Version).Millis())
+	case t.ByState && shown != t.Expected:
+		f = all.stateFlaw(user, shown.String())
+	default:
 		return f, false
 	}
-	f = flaw{user: user, shown: shown.String(), has: version, expected: t.Newest.String(), lacks: t.Version}
-	f.since = time.UnixMilli(presence.Version(t.Version).Millis())
+	f.has = version
 	if version == 0 {
 		f.shown = "nothing"
 	}
@@ -167,7 +173,7 @@ func (r *Run) lost(of watchers) losses {
 				l.add(c.viewer(), f, 1)
 			}
 		}
-		if m := c.member(); m != nil {
+		for _, m := range c.members() {
 			if f, wrong := rooms.Flaw(m); wrong {
 				l.add(c.viewer(), f, 1)
 			}
@@ -176,6 +182,13 @@ func (r *Run) lost(of watchers) losses {
 	for _, b := range r.backends {
 		b.findLost(&l, all)
 	}
+	r.application.eachFeed(func(v viewer, view []watched) {
+		for _, w := range view {
+			if f, wrong := all.watchFlaw(w.User, w.Version, w.State); wrong {
+				l.add(v, f, 1)
+			}
+		}
+	})
 	return l
 }
 

@@ -33,21 +33,42 @@ const (
 
 func (w watchers) has(c *client) bool { return w == allWatchers || !c.quiet() }
 
-// missing returns the due times of unanswered publishes, and what the watchers lack. It looks at the watchers last: that is
-// slow, and a publish answered in the meantime may not have been delivered yet.
-func (r *Run) missing(of watchers) (unanswered []time.Time, lost losses) {
-	unanswered = r.ledger.Unanswered()
+// pending is a request that has no answer yet.
+type pending struct {
+	due     time.Time
+	latency measure.Latency
+}
+
+// unanswered returns the publishes, farewells and requests of the backend that wait for an answer.
+func (r *Run) unanswered() (all []pending) {
+	for _, due := range r.ledger.Unanswered() {
+		all = append(all, pending{due, measure.Acked})
+	}
+	if r.cfg.Scenario.PhonesPublish() {
+		r.eachClient(func(c *client) {
+			if c.stage != absent && !c.inUse() {
+				all = append(all, pending{c.farewellDue(), measure.Acked})
+			}
+		})
+	}
+	return append(all, r.application.unanswered()...)
+}
+
+// missing returns the unanswered requests, and what the watchers lack. It looks at the watchers last: that is slow, and a
+// publish answered in the meantime may not have been delivered yet.
+func (r *Run) missing(of watchers) (unanswered []pending, lost losses) {
+	unanswered = r.unanswered()
 	return unanswered, r.lost(of)
 }
 
-// overdue records a latency for each publish, delivery and login that is still outstanding at the end of a test. It
+// overdue records a latency for each request, delivery and login that is still outstanding at the end of a test. It
 // uses the time until now, which is a lower bound.
-func (r *Run) overdue(unanswered []time.Time, lost int, now time.Time) {
+func (r *Run) overdue(unanswered []pending, lost int, now time.Time) {
 	if lost+len(unanswered) > 0 {
 		r.undelivered(now)
 	}
-	for _, due := range unanswered {
-		r.recorder.Record(measure.Acked, 0, now.Sub(due))
+	for _, p := range unanswered {
+		r.recorder.Record(p.latency, 0, now.Sub(p.due))
 	}
 	for d := range r.clients {
 		c := &r.clients[d]
@@ -55,7 +76,9 @@ func (r *Run) overdue(unanswered []time.Time, lost int, now time.Time) {
 		c.recordAbsence(now)
 		if took := c.since(c.attemptAt, now); c.stage != absent && c.stage != ready && took > 0 {
 			which := measure.Ready
-			if c.wasReady {
+			if c.returning() {
+				which = measure.Returned
+			} else if c.wasReady {
 				which = measure.Resumed
 			}
 			r.recorder.Record(which, c.index, took)
@@ -87,7 +110,7 @@ func (r *Run) waits(c *client, i int, now time.Time) (waits []time.Duration, cou
 	if !there || c.slow != prompt || since.After(now) || !r.cfg.People.Plays(user) {
 		return nil, false
 	}
-	publisher := r.desktop(user)
+	publisher := r.primary(user)
 	publisher.mu.Lock()
 	online := r.time(publisher.onlineAt)
 	publisher.mu.Unlock()

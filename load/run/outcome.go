@@ -26,7 +26,7 @@ func (r *Run) result(err error) *report.Outcome {
 func (r *Run) figures(waited bool) *report.Outcome {
 	o := &report.Outcome{Values: map[string]float64{}}
 	if waited {
-		var unanswered []time.Time
+		var unanswered []pending
 		var lost losses
 		if !r.settled { // if nothing was missing after the wait, counting again would mistake changes in flight for lost ones
 			unanswered, lost = r.missing(allWatchers)

@@ -64,8 +64,9 @@ type pageView struct {
 }
 
 type pageRow struct {
-	user  int32
-	state shownState
+	user   int32
+	state  shownState
+	device string // it may be all that a frame changes
 }
 
 // Open returns the page of a user.
@@ -163,10 +164,12 @@ func (p *Page) arrange(v *pageView, f *messages.GroupView, changed func(int32, s
 		case !ok:
 			return fmt.Errorf("the member %q is not in the directory", it.GetUser())
 		case at < 0:
-			known = append(known, pageRow{user, s})
+			known = append(known, pageRow{user, s, it.GetDevice()})
 		case known[at].state != s:
-			known[at].state = s
+			known[at] = pageRow{user, s, it.GetDevice()}
 			changed(user, s)
+		default:
+			known[at].device = it.GetDevice()
 		}
 	}
 	if f.Order == nil {

@@ -12,13 +12,14 @@ import (
 
 // Request IDs. A device has at most one request of each kind in flight, so they are constant.
 const (
-	watchID   = 1
-	publishID = 2
-	tokenID   = 3
-	byeID     = 4
-	inputID   = 5
-	groupID   = 6
-	roomID    = 7
+	watchID    = 1
+	publishID  = 2
+	tokenID    = 3
+	byeID      = 4
+	inputID    = 5
+	groupID    = 6
+	roomID     = 7
+	farewellID = 8
 )
 
 // Unless noted otherwise, the client methods in this file require c.mu to be held.
@@ -32,7 +33,7 @@ func (c *client) onWelcome(how connstate.Event, watches int, now time.Time) {
 	c.welcomedAt, c.watchRetry = r.moment(now), false
 	if how == connstate.Resumed {
 		r.recorder.Add(measure.Resumes, 1)
-		if !c.newSession {
+		if !c.newSession && !c.returning() {
 			r.recorder.Record(measure.Resumed, c.index, c.since(c.attemptAt, now))
 		}
 		if c.informed() {
@@ -52,7 +53,7 @@ func (c *client) onWelcome(how connstate.Event, watches int, now time.Time) {
 	}
 	c.stage, c.snapshotsLeft = watching, int32(len(have))
 	// Nodes keep watch lists for a day, so the list found at the first login may belong to another test.
-	if watches != len(have) || !c.wasReady && len(have) > 0 {
+	if c.greeting() == plainHello && (watches != len(have) || !c.wasReady && len(have) > 0) {
 		c.transport.watch()
 	}
 	if c.informed() {
@@ -60,9 +61,13 @@ func (c *client) onWelcome(how connstate.Event, watches int, now time.Time) {
 	}
 }
 
-// informed reports whether the device has the first state of every user and group that it watches, and of its room.
+// informed reports whether the device has the first state of every user and group that it watches, and of its rooms.
 func (c *client) informed() bool {
-	return c.snapshotsLeft == 0 && (c.page == nil || c.page.Loaded()) && (c.member() == nil || c.member().Loaded())
+	if c.greeting() == bareHello {
+		return true
+	}
+	awaited := func(m *Member) bool { return !m.Loaded() }
+	return c.snapshotsLeft == 0 && (c.page == nil || c.page.Loaded()) && !slices.ContainsFunc(c.members(), awaited)
 }
 
 // arrived marks the device as ready, once it has a snapshot of every user that it watches.
@@ -82,9 +87,13 @@ func (c *client) arrived(now time.Time) {
 		r.arrivals.Add(1)
 		r.waiting.Add(-1)
 		r.arrival.Store(int64(r.moment(now)))
+	case c.returning():
+		c.phone.returning = false
+		r.recorder.Record(measure.Returned, c.index, c.since(c.attemptAt, now))
 	case anew:
 		r.recorder.Record(measure.Resumed, c.index, c.since(c.attemptAt, now))
 	}
+	defer c.sayFarewell()                    // after all that the device must say first
 	if !c.publishes() || c.slow == stopped { // a device that has stopped reading would never see the response
 		return
 	}
@@ -94,7 +103,7 @@ func (c *client) arrived(now time.Time) {
 	if c.plannedLoss {
 		r.ledger.Postpone(c.user, r.time(c.attemptAt))
 	}
-	if c.resend() {
+	if c.resend() || c.greeting() != plainHello {
 		return
 	}
 	if anew || c.since(c.lostAt, now) > connstate.GraceLeft { // the node may have dropped the device's state
@@ -107,6 +116,10 @@ func (c *client) arrived(now time.Time) {
 func (c *client) publish(p measure.Publish) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if !c.inUse() {
+		// A person whose only device is in the background misses the turn.
+		return false
+	}
 	c.usedAt = max(c.usedAt, c.run.moment(p.Due))
 	return c.publishLocked(p)
 }
@@ -168,6 +181,8 @@ func (c *client) onDone(id uint64, refused int, version uint64, now time.Time) {
 		c.inputOwed = false
 	case byeID:
 		c.known = false
+	case farewellID:
+		c.onFarewell(version)
 	case tokenID:
 		r.recorder.Add(measure.Renewed, 1)
 	case publishID:
@@ -192,15 +207,15 @@ func (c *client) onError(id uint64, code string, told time.Duration) {
 	if id == inputID && code == "no_session" {
 		return // the device's first publish is still in flight
 	}
-	if id == publishID && retryable[code] {
+	if (id == publishID || id == farewellID) && retryable[code] {
 		c.run.recorder.Deny(measure.PublishErrors, code)
 		c.scheduleRetry(id, told)
 		return
 	}
 	c.run.recorder.Deny(measure.Denied, code)
 	if id != publishID {
-		if id == watchID && retryable[code] {
-			c.scheduleRetry(id, told) // the device receives nothing until the watch succeeds
+		if id == watchID && retryable[code] || id == farewellID {
+			c.scheduleRetry(id, told) // the device receives nothing until the watch succeeds, and cannot leave without the farewell
 		}
 		return
 	}
@@ -212,11 +227,13 @@ func (c *client) onError(id uint64, code string, told time.Duration) {
 	}
 }
 
-// sendNext sends the publish that was queued behind the previous one, if there is one.
+// sendNext sends the publish that was queued behind the previous one, or the farewell that has waited for both.
 func (c *client) sendNext(next *measure.Publish) {
 	if next != nil {
 		c.sendPublish(*next)
+		return
 	}
+	c.sayFarewell()
 }
 
 // onBatch records a batch and reports whether it is new. A repeated batch only needs to be acknowledged. The batch's
@@ -276,8 +293,8 @@ func (c *client) onItem(user int32, version uint64, availability, activity []byt
 		if string(availability) == "Offline" {
 			r.checkOffline(user, version)
 		}
-		if snapshot && !c.wasReady {
-			r.ledger.Note(user, version) // the state from before the login, which does not count as a delivery
+		if snapshot && (!c.wasReady || c.returning()) {
+			r.ledger.Note(user, version) // the state from before the login or the return, which does not count as a delivery
 		} else {
 			c.recordDelivery(user, r.ledger.Delivered(user, had, version, availability), same, now)
 		}

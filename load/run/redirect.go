@@ -209,6 +209,10 @@ func (p *retry) do() {
 	if c.transport != p.line || c.stage != ready {
 		return
 	}
+	if p.id == farewellID {
+		c.repeatFarewell()
+		return
+	}
 	c.resend()
 }
 

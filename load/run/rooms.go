@@ -25,7 +25,7 @@ func (r *Run) fillRooms() {
 	if members == 0 {
 		return
 	}
-	r.crowd = newCrowd(r.cfg.Identity.Users()[:users], members, rooms.Size, rand.New(rand.NewPCG(r.cfg.People.Seed, streamMembers)))
+	r.crowd = newCrowd(r.cfg.Identity.Users()[:users], members, rooms.Each, rooms.Size, rand.New(rand.NewPCG(r.cfg.People.Seed, streamMembers)))
 	r.crowd.Keep(r.cfg.People.Plays)
 }
 
@@ -33,12 +33,12 @@ func (c *Config) roomMembers() int {
 	return int(c.Scenario.Rooms.Share * float64(c.People.Config.Users))
 }
 
-// member returns nil unless the device is in a room.
-func (c *client) member() *Member {
+// members returns the device's user in each room that the device is in.
+func (c *client) members() []*Member {
 	if c.run.crowd == nil || !c.publishes() {
 		return nil
 	}
-	return c.run.crowd.Member(c.user)
+	return c.run.crowd.Seats(c.user)
 }
 
 // playRooms lets the members type and move in turn during the load. Outside it, those who are typing go on, so that the
@@ -50,10 +50,10 @@ func (r *Run) playRooms(ctx context.Context) {
 	if r.crowd == nil || whole == 0 || len(r.crowd.Members) == 0 {
 		return
 	}
-	rate := whole * float64(len(r.crowd.Members)) / float64(r.cfg.roomMembers())
+	rate := whole * float64(len(r.crowd.Members)) / float64(r.cfg.roomMembers()*rooms.Each)
 	type typist struct {
-		*client
-		until time.Time
+		member *Member
+		until  time.Time
 	}
 	var typists []typist // at most one entry for each member, in the order of their times
 	for turn, next := 0, time.Now(); ; {
@@ -65,58 +65,56 @@ func (r *Run) playRooms(ctx context.Context) {
 		if pause.For(ctx, time.Until(due)) != nil {
 			return
 		}
-		var c *client
+		var m *Member
 		var typing bool
 		loading := Phase(r.phase.Load()) == Load
 		if stops {
-			c, typists = typists[0].client, typists[1:]
-			typing = c.stopTyping(loading, due)
+			m, typists = typists[0].member, typists[1:]
+			typing = r.primary(m.User).stopTyping(m, loading, due)
 		} else if next = next.Add(time.Duration(random.ExpFloat64() / rate * 1e9)); loading {
-			c = r.desktop(r.crowd.Members[turn%len(r.crowd.Members)].User)
-			typing = c.actInRoom(random.Float64()*whole < rooms.Moves, random.Int(), due)
+			m = r.crowd.Members[turn%len(r.crowd.Members)]
+			typing = r.primary(m.User).actInRoom(m, random.Float64()*whole < rooms.Moves, random.Int(), due)
 			turn++
 		}
 		if typing {
-			typists = append(typists, typist{c, due.Add(typingTime)})
+			typists = append(typists, typist{m, due.Add(typingTime)})
 		}
 	}
 }
 
-// actInRoom moves the member or starts its typing, and reports whether it has started. A member who is typing or has no
-// view misses the turn. It locks c.mu itself.
-func (c *client) actInRoom(move bool, lot int, due time.Time) (typing bool) {
+// actInRoom moves the member or starts its typing, and reports whether it has started. A member who is typing, has no
+// view or is on the way to the background misses the turn. It locks c.mu itself.
+func (c *client) actInRoom(m *Member, move bool, lot int, due time.Time) (typing bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	m, from := c.member(), c.member().Room()
+	from := m.Room()
 	switch {
-	case !m.Loaded() || m.Typing():
+	case !m.Loaded() || m.Typing() || !c.inUse():
 		return false
 	case !move:
 		m.SetTyping(true, due)
 	case m.Move(lot, due):
 		c.sendRoom(&messages.ClientFrame{Frame: &messages.ClientFrame_LeaveRoom{LeaveRoom: &messages.LeaveRoom{Room: from}}})
 	}
-	c.enterRoom()
+	c.enterRoom(m)
 	return !move
 }
 
 // stopTyping ends the member's typing during the load, and otherwise renews it. It reports whether the member is still
 // typing. It locks c.mu itself.
-func (c *client) stopTyping(loading bool, due time.Time) (typing bool) {
+func (c *client) stopTyping(m *Member, loading bool, due time.Time) (typing bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if loading {
-		c.member().SetTyping(false, due)
+		m.SetTyping(false, due)
 	}
-	c.enterRoom()
+	c.enterRoom(m)
 	return !loading
 }
 
 // enterRoom sends the entry of a member. c.mu must be held.
-func (c *client) enterRoom() {
-	if c.member() != nil {
-		c.sendRoom(&messages.ClientFrame{Frame: &messages.ClientFrame_EnterRoom{EnterRoom: c.member().Entry()}})
-	}
+func (c *client) enterRoom(m *Member) {
+	c.sendRoom(&messages.ClientFrame{Frame: &messages.ClientFrame_EnterRoom{EnterRoom: m.Entry()}})
 }
 
 // sendRoom drops the frame unless the device has been welcomed. It enters again after each welcome.
@@ -132,15 +130,17 @@ func (c *client) onRoom(f *messages.RoomView, now time.Time) error {
 	if f.Error != nil {
 		return &messages.Error{Code: f.Error.Code, RetryAfter: time.Duration(f.Error.RetryAfterMs) * time.Millisecond}
 	}
-	if c.member() == nil {
+	if len(c.members()) == 0 {
 		return socket.ErrFrame
 	}
 	recorder := c.run.recorder
-	departures, err := c.member().Apply(f, now, func(delay time.Duration) { recorder.Record(measure.Rooms, c.index, delay) })
-	if err != nil {
-		return fmt.Errorf("%w: %w", socket.ErrFrame, err)
+	for _, m := range c.members() { // each ignores the frames of other rooms
+		departures, err := m.Apply(f, now, func(delay time.Duration) { recorder.Record(measure.Rooms, c.index, delay) })
+		if err != nil {
+			return fmt.Errorf("%w: %w", socket.ErrFrame, err)
+		}
+		recorder.Add(measure.FalseDepartures, int64(departures))
 	}
-	recorder.Add(measure.FalseDepartures, int64(departures))
 	if c.stage == watching && c.informed() {
 		c.arrived(now)
 	}
@@ -150,7 +150,10 @@ func (c *client) onRoom(f *messages.RoomView, now time.Time) error {
 // excuseMember allows a departure if the scenario takes the member's network for most of the grace period. c.mu must be
 // held.
 func (c *client) excuseMember(again time.Time) {
-	if grace := c.run.cfg.Scenario.Policy.Grace; c.member() != nil && time.Until(again) > grace*2/3 {
-		c.member().Excuse(again.Add(grace))
+	grace := c.run.cfg.Scenario.Policy.Grace
+	for _, m := range c.members() {
+		if time.Until(again) > grace*2/3 && !m.stay.Load().away {
+			m.Excuse(again.Add(grace))
+		}
 	}
 }

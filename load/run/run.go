@@ -83,29 +83,30 @@ type Progress struct {
 
 // Run is one execution of a scenario.
 type Run struct {
-	cfg      Config
-	recorder *measure.Recorder
-	ledger   *measure.Ledger
-	began    time.Time
-	names    userIndex
-	clients  []client        // indexed by device
-	versions []uint64        // the latest version of every watch; see client.versions
-	states   []measure.State // the state that belongs to each entry of versions
-	wheel    *wheel.Wheel
-	dials    chan *client
-	acks     chan *client
-	renewals chan *socketTransport
-	posts    chan post
-	retries  chan *retry
-	pingers  chan *pinger
-	company  *Company // nil if there are no pages
-	crowd    *Crowd   // nil if there are no rooms
-	backends []*backend
-	router   router
-	closed   *closedLoop
-	arriving chan struct{} // semaphore for first logins in progress; nil if they are not limited
-	ctx      context.Context
-	wg       sync.WaitGroup
+	cfg         Config
+	recorder    *measure.Recorder
+	ledger      *measure.Ledger
+	began       time.Time
+	names       userIndex
+	clients     []client        // indexed by device
+	versions    []uint64        // the latest version of every watch; see client.versions
+	states      []measure.State // the state that belongs to each entry of versions
+	wheel       *wheel.Wheel
+	dials       chan *client
+	acks        chan *client
+	renewals    chan *socketTransport
+	posts       chan post
+	retries     chan *retry
+	pingers     chan *pinger
+	company     *Company // nil if there are no pages
+	crowd       *Crowd   // nil if there are no rooms
+	backends    []*backend
+	application *application // nil without the section backend
+	router      router
+	closed      *closedLoop
+	arriving    chan struct{} // semaphore for first logins in progress; nil if they are not limited
+	ctx         context.Context
+	wg          sync.WaitGroup
 
 	phase             atomic.Int32
 	connected         atomic.Int32
@@ -167,6 +168,7 @@ func New(cfg Config) *Run {
 	}
 	r.openPages()
 	r.fillRooms()
+	r.placePhones()
 	for i, d := range cfg.People.Slow(cfg.Scenario.Slow.Silent + cfg.Scenario.Slow.Stopped) {
 		r.clients[d].slow = silent
 		if total := cfg.Scenario.Slow.Silent + cfg.Scenario.Slow.Stopped; float64(i%100) < 100*cfg.Scenario.Slow.Stopped/total {
@@ -235,6 +237,7 @@ func (r *Run) Do(ctx context.Context) (*report.Outcome, error) {
 	r.leave(ctx, err == nil)
 	stop()
 	r.wg.Wait()
+	r.application.close()
 	r.wheel.Close()
 	r.complete(o, err)
 	return o, err
@@ -251,6 +254,9 @@ func (r *Run) play(ctx context.Context) error {
 		}
 	}
 	if err := r.startBackends(); err != nil {
+		return err
+	}
+	if err := r.startApplication(ctx); err != nil {
 		return err
 	}
 	r.readLiveMemory(ctx, 0)
@@ -349,7 +355,7 @@ func (r *Run) gathered(ctx context.Context) error {
 		if err := pause.For(ctx, 250*time.Millisecond); err != nil {
 			return err
 		}
-		absent, unanswered := r.disconnectedDevices(), len(r.ledger.Unanswered())
+		absent, unanswered := r.disconnectedDevices(), len(r.unanswered())
 		if absent+unanswered == 0 {
 			calm++ // four checks in a row give the last states a second to arrive and be acknowledged
 			continue

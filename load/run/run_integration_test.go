@@ -22,7 +22,7 @@ func TestRaisedVersionsOfOneWatcherAreNoLossForTheOthers(t *testing.T) {
 		}
 		return []*messages.PresenceItem{
 			{User: it.User, Version: it.Version + 1, Availability: "PresenceUnknown"},
-			{User: it.User, Version: it.Version + 2, Availability: it.Availability},
+			{User: it.User, Version: it.Version + 2, Availability: it.Availability, Activity: it.Activity},
 		}
 	}
 	o, err := play(t, n, func(s *scenario.Scenario) { s.Settle = 3 * time.Second })

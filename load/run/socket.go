@@ -52,10 +52,14 @@ func (w *socketTransport) hello(token string) {
 	c := w.client
 	clients := &c.run.cfg.Scenario.Clients
 	w.state = connstate.Conn{Session: &c.session, Place: c.place, PingsOptional: !clients.Pings, Quiet: c.quiet()}
-	w.send(w.state.Hello(&messages.Hello{
+	h := &messages.Hello{
 		Token: token, Endpoint: c.endpoint(), Device: c.device().Kind.String(),
 		LazyAcks: c.slow == prompt, UnstoredList: clients.UnstoredLists,
-	}))
+	}
+	if c.phone != nil {
+		c.greet(h, time.Now())
+	}
+	w.send(w.state.Hello(h))
 }
 
 // Limits of one watch frame. A node accepts at most 200 users and 16 KiB.
@@ -171,9 +175,18 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 	case connstate.Began, connstate.Resumed, connstate.Restarted:
 		w.unwelcomed.Stop()
 		w.startPings(now)
+		if c.greeting() == fullHello {
+			c.onGreeted(f.GetWelcome())
+		}
+		if c.greeting() == bareHello {
+			c.onWelcome(event, 0, now)
+			break
+		}
 		w.watchGroups()
 		c.onWelcome(event, int(f.GetWelcome().Watching), now)
-		c.enterRoom()
+		for _, m := range c.members() {
+			c.enterRoom(m)
+		}
 	case connstate.Relocated:
 		c.disconnect(dialling)
 		c.run.dials <- c // never blocks: the channel has room for every device
@@ -200,6 +213,11 @@ func (w *socketTransport) onMessage(m []byte, now time.Time) error {
 		told := time.Duration(x.Error.RetryAfterMs) * time.Millisecond
 		if f.Id == 0 {
 			c.deferTarget(told, now)
+		}
+		if f.Id == 0 && c.stage >= watching && c.greeting() == fullHello && (told > 0 || retryable[x.Error.Code]) {
+			// The node may not have taken the hello's state or list, so the next hello says both again.
+			c.phone.repeat = true
+			return &messages.Error{Code: x.Error.Code, RetryAfter: told}
 		}
 		c.onError(f.Id, x.Error.Code, told)
 	}

@@ -45,7 +45,7 @@ func invalidity(o *report.Outcome, s *scenario.Scenario) string {
 	switch {
 	case o.Values["connected"] == 0:
 		return "The test was not carried out: no device became ready."
-	case o.Values["published"]+o.Values["unanswered"] == 0 && s.Activity.Kind != scenario.KindNone:
+	case o.Values["published"]+o.Values["backgrounds"]+o.Values["unanswered"] == 0 && s.Activity.Kind != scenario.KindNone:
 		return "The test was not carried out: nobody published during the load."
 	case o.Bottleneck != nil && o.Bottleneck.Kind == report.LimitTester:
 		return "The load tester was the bottleneck: the nodes may bear more. " + moreCPU

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 )
 
@@ -42,7 +41,7 @@ func (s *Scenario) contradictions() (out []contradiction) {
 	}
 	if f := s.Disturb.Flicker; f.Share > 0 && f.Every == 0 {
 		say("flicker", "every is missing: how often a phone loses its network")
-	} else if f.Share > 0 && s.Population.Mobile == 0 {
+	} else if f.Share > 0 && s.Population.Mobile+s.Population.PhoneOnly == 0 {
 		say("flicker", "only phones flicker: set population.mobile")
 	}
 	for i, storm := range s.Disturb.Storms {
@@ -67,6 +66,7 @@ func (s *Scenario) contradictions() (out []contradiction) {
 	}
 	s.checkClients(say)
 	s.checkRooms(say)
+	s.checkProduct(say)
 	s.checkFaults(say)
 	s.checkDay(say)
 	s.checkRamp(say)
@@ -107,13 +107,13 @@ func (s *Scenario) checkRooms(say func(field, reason string, args ...any)) {
 	}
 }
 
-// checkViews refuses pages or rooms where the load tester would not know the state that everybody must be shown in.
+// checkViews refuses pages, rooms or phones where the load tester would not know the state that everybody must be shown in.
 func (s *Scenario) checkViews(field string, say func(field, reason string, args ...any)) {
 	if s.Population.Virtual+s.Connect.SSE+s.Slow.Silent+s.Slow.Stopped > 0 {
 		say(field, "all devices must be prompt sockets: leave out population.virtual, connect.sse and slow")
 	}
 	if s.Activity.Kind == KindDay {
-		say(field, "the states of a working day are not checked in groups and rooms: use another activity.kind")
+		say(field, "the states of a working day are not checked in groups, rooms and phones: use another activity.kind")
 	}
 	if input := s.Activity.InputEvery; (input == 0 || input >= idleAfter) && s.Connect.Over+s.Duration+s.LongestSettle() >= idleAfter {
 		say(field, "people would fade to idle, and be counted as such: set activity.input_every below %s", idleAfter)
@@ -135,14 +135,7 @@ func (s *Scenario) Scale(users int) {
 		p.Foreign = 0
 	}
 	p.Hot.Watchers = int(math.Floor(float64(p.Hot.Watchers) * f))
-	a.Rate *= f
-	s.Rooms.Typing *= f
-	s.Rooms.Moves *= f
-	a.Phases = slices.Clone(a.Phases) // do not modify a slice shared with copies of s
-	for i := range a.Phases {
-		a.Phases[i].Rate *= f
-		a.Phases[i].To *= f
-	}
+	s.multiplyRates(f)
 	if a.Kind == KindClosed {
 		a.InFlight = max(int(float64(a.InFlight)*f), 1)
 	}

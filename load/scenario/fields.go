@@ -37,6 +37,8 @@ func (p *parser) scenario(s *Scenario) fields {
 		},
 		"clients":  func(path string, n *yaml.Node) { p.mapping(path, n, p.clients(&s.Clients)) },
 		"rooms":    func(path string, n *yaml.Node) { p.mapping(path, n, p.rooms(&s.Rooms)) },
+		"phones":   func(path string, n *yaml.Node) { p.mapping(path, n, p.phones(s)) },
+		"backend":  func(path string, n *yaml.Node) { p.mapping(path, n, p.backend(&s.Backend)) },
 		"activity": func(path string, n *yaml.Node) { p.mapping(path, n, p.activity(&s.Activity)) },
 		"storms": func(path string, n *yaml.Node) {
 			p.list(path, n, 100, func(path string, n *yaml.Node) {
@@ -109,6 +111,7 @@ func (p *parser) clients(c *Clients) fields {
 func (p *parser) rooms(r *Rooms) fields {
 	return fields{
 		"share":  p.number(&r.Share, 0, 1),
+		"each":   p.integer(&r.Each, 1, 100),
 		"size":   p.integer(&r.Size, 2, 1500), // moves must not fill a room, which takes 2,000
 		"typing": p.number(&r.Typing, 0, 1e6),
 		"moves":  p.number(&r.Moves, 0, 1e6), "followed": p.boolean(&r.Followed),

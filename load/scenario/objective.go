@@ -49,7 +49,9 @@ func (o Objective) Holds(v float64) bool {
 }
 
 // Latencies lists the names of the histograms. Each has the quantiles in Quantiles.
-var Latencies = []string{"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders", "rooms", "held"}
+var Latencies = []string{
+	"acked", "received", "ready", "resumed", "staleness", "lag", "timer", "bystanders", "rooms", "held", "returned", "read", "posted", "feed",
+}
 
 // Slopes lists the metrics that are checked for growth during a run. Each has the derived metrics .slope and .growth.
 var Slopes = []string{
@@ -76,6 +78,7 @@ var units = func() map[string]Unit {
 		"lost", "duplicated", "reordered", "denied", "unanswered", "unsent", "resent", "coalesced", "published", "answered",
 		"delivered", "connected", "disconnected", "failed_connects", "resumes", "snapshots", "late", "outdated", "repeated",
 		"renewed", "moves", "publish_errors", "faults", "unrecovered", "replaced", "unchanged", "false_offline", "false_departures",
+		"backgrounds", "wrong_reads",
 	} {
 		m[name] = Count
 	}

@@ -64,7 +64,7 @@ objectives:
 		},
 		Slow:    Slow{Silent: 0.01, Stopped: 0},
 		Target:  Target{Nodes: 2, DefaultLimits: true},
-		Clients: Clients{JSON: 0.5, Pings: true}, Rooms: Rooms{Size: 10},
+		Clients: Clients{JSON: 0.5, Pings: true}, Rooms: Rooms{Each: 1, Size: 10}, Phones: Phones{Foreground: 2 * time.Minute}, Backend: Backend{Users: 1},
 		Policy: Policy{ChangeInterval: 2 * time.Second, Grace: 30 * time.Second, Unlimited: true},
 		Objectives: []Objective{
 			{Text: "received.p99 <= 100ms", Metric: "received.p99", Op: "<=", Limit: 1e8, Unit: Time},
@@ -200,7 +200,7 @@ func TestManualIsComplete(t *testing.T) {
 	p := &parser{lines: map[string]int{}}
 	s := Default()
 	storm := Storm{}
-	for _, f := range []fields{p.scenario(&s), p.population(&s.Population), p.activity(&s.Activity), p.storm(&storm), p.flicker(&s.Disturb.Flicker), p.fault(&Fault{}), p.rooms(&s.Rooms), p.shift(&Shift{})} {
+	for _, f := range []fields{p.scenario(&s), p.population(&s.Population), p.activity(&s.Activity), p.storm(&storm), p.flicker(&s.Disturb.Flicker), p.fault(&Fault{}), p.rooms(&s.Rooms), p.phones(&s), p.backend(&s.Backend), p.shift(&Shift{})} {
 		for name := range f {
 			if !strings.Contains(manual, "`"+name) && !strings.Contains(manual, "."+name+"`") && !strings.Contains(manual, "."+name+".") {
 				t.Errorf("README.md does not have the field %s", name)

@@ -15,21 +15,31 @@ type Action uint8
 // The actions.
 const (
 	Login   Action = iota // the user's devices connect, send their watch lists and publish State
-	Publish               // the user's Desktop publishes State
+	Publish               // the user's first device publishes State
 	Drop                  // the device loses its network for the duration Away
 	Logout                // the user's devices sign out
+
+	ToBackground // the phone goes to the background for the duration Away
+	ToForeground // the phone comes back
+	Read         // the backend reads the user and the next ones of the tenant
+	ReadDevices  // likewise, with their devices
+	StartCall    // the backend publishes a call of the user
+	EndCall
 )
 
-func (a Action) String() string { return [...]string{"login", "publish", "drop", "logout"}[a] }
+func (a Action) String() string {
+	return [...]string{"login", "publish", "drop", "logout", "background", "foreground", "read", "read devices", "start call", "end call"}[a]
+}
 
 // Event is one action of a user at a given time.
 type Event struct {
 	At     time.Duration
 	Action Action
 	User   int32
-	Device int32 // for Drop: index into People.Devices
+	Device int32 // for Drop and the moves of a phone: index into People.Devices
 	State  State
 	Away   time.Duration
+	Cold   bool // for ToBackground: the phone gives up its stream, as if it stayed for as long as one that is not quickened
 }
 
 // Activity describes how users publish during the load.

@@ -28,6 +28,7 @@ type PeopleConfig struct {
 	Hot        Hot
 	Web        float64 // share of people with a second, Web device
 	Mobile     float64 // share of people with a phone
+	PhoneOnly  float64 // share of people whose only device is a phone; Web and Mobile are shares of the others
 	Virtual    float64 // share of users whose devices are virtual endpoints, which have no socket
 	Stored     int     // total users in the store, including those who never log in; 0 means Users
 	Calendars  float64 // share of users who have a calendar of the maximum size
@@ -51,7 +52,7 @@ const MaxContacts = 1000
 // Kind is the kind of a device.
 type Kind uint8
 
-// The kinds of devices. Everybody has a Desktop, which is the one that publishes.
+// The kinds of devices. A user's first device publishes the user's changes.
 const (
 	Desktop Kind = iota
 	Web
@@ -74,8 +75,8 @@ type People struct {
 	Watches [][]int32 // the users that each user watches, in ascending order
 	Watched []int32   // the number of users who watch each user
 	Hot     []int32   // the hot users, in ascending order
-	Devices []Device  // grouped by user, with the Desktop first
-	First   []int32   // the index in Devices of each user's Desktop
+	Devices []Device  // grouped by user, in the order of their kinds
+	First   []int32   // the index in Devices of each user's first device
 	Virtual []bool    // whether each user's devices are virtual endpoints
 	Pages   []bool    // whether each user's devices are open pages
 
@@ -124,6 +125,11 @@ const (
 	streamParts
 	streamShift
 	streamPages
+	streamPhoneOnly
+	streamPhones
+	streamCycles
+	streamReads
+	streamCalls
 )
 
 func source(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
@@ -213,8 +219,13 @@ func tenants(users, n int) []int32 {
 
 func (p *People) devices(r *rand.Rand) {
 	p.First = make([]int32, p.Config.Users)
+	phoneOnly := sample(source(p.Seed, streamPhoneOnly), p.Config.Users, p.Config.PhoneOnly)
 	for u := range p.Config.Users {
 		p.First[u] = int32(len(p.Devices))
+		if _, only := slices.BinarySearch(phoneOnly, int32(u)); only {
+			p.Devices = append(p.Devices, Device{int32(u), Mobile})
+			continue
+		}
 		p.Devices = append(p.Devices, Device{int32(u), Desktop})
 		if r.Float64() < p.Config.Web {
 			p.Devices = append(p.Devices, Device{int32(u), Web})

@@ -50,7 +50,7 @@ func (s *openLoop) next() (Event, bool) {
 		return Event{}, false
 	}
 	for {
-		s.at += time.Duration(s.r.ExpFloat64() / s.rate * float64(time.Second))
+		s.at += time.Duration(min(s.r.ExpFloat64()/s.rate, longest.Seconds()) * float64(time.Second)) // a tiny rate must not overflow
 		if s.at >= s.end {
 			return Event{}, false
 		}

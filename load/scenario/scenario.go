@@ -14,6 +14,8 @@ type Scenario struct {
 	Connect    Connect
 	Clients    Clients
 	Rooms      Rooms
+	Phones     Phones
+	Backend    Backend
 	Activity   Activity
 	Disturb    Disturbance
 	Slow       Slow
@@ -75,9 +77,10 @@ func (s *Scenario) LongestSettle() time.Duration {
 	return s.LookingSettle()
 }
 
-// Rooms describes the people whose desktop is in a room.
+// Rooms describes the people whose first device is in rooms.
 type Rooms struct {
 	Share  float64 // of all people
+	Each   int     // rooms that each of them is in
 	Size   int     // members of a room at the beginning
 	Typing float64 // starts and stops of typing a second, of all members together
 	Moves  float64 // moves to another room a second, likewise
@@ -108,7 +111,9 @@ func Default() Scenario {
 		},
 		Connect:  Connect{Over: 5 * time.Second, Token: 23 * time.Hour},
 		Activity: Activity{Kind: KindRate, Rate: 20, Pause: 3 * time.Second, Speed: 60, Start: 9 * time.Hour, InFlight: 64, Until: UntilAnswered},
-		Rooms:    Rooms{Size: 10},
+		Rooms:    Rooms{Each: 1, Size: 10},
+		Phones:   Phones{Foreground: 2 * time.Minute},
+		Backend:  Backend{Users: 1},
 		Policy:   Policy{Grace: 15 * time.Second},
 		Target:   Target{Nodes: 1},
 	}

@@ -11,7 +11,7 @@ var shipped embed.FS
 
 // order lists the shipped scenarios for display, from the simplest to the most specialised.
 var order = []string{
-	"smoke", "steady", "office", "login-storm", "reconnect-storm", "hot-user", "flapping", "slow-consumers", "rooms", "office-day",
+	"smoke", "steady", "office", "product", "login-storm", "reconnect-storm", "hot-user", "flapping", "slow-consumers", "rooms", "office-day",
 	"hospital", "call-centre", "school", "limit", "saturation", "large", "million", "chaos", "soak",
 	"fanout", "overload", "durable", "wear", "reconnect", "idle", "cold-start", "replicated", "calendars", "resync",
 	"morning", "celebrity", "morning-and-loss", "surge",

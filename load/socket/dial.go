@@ -132,6 +132,20 @@ func connect(ctx context.Context, to Target, source netip.Addr) (raw net.Conn, s
 	return raw, context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) }), nil
 }
 
+// Transport returns one for HTTP requests to the target, which keeps so many connections. source gives the local address of each.
+func (t Target) Transport(connections int, source func() netip.Addr) *http.Transport {
+	return &http.Transport{
+		TLSClientConfig: t.tls.Clone(), MaxIdleConnsPerHost: connections,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			raw, stop, err := connect(ctx, t, source())
+			if err == nil && !stop() {
+				return nil, errors.Join(ctx.Err(), raw.Close())
+			}
+			return raw, err
+		},
+	}
+}
+
 // secured performs a TLS handshake on raw if the target is https.
 func secured(ctx context.Context, raw net.Conn, to Target) (net.Conn, error) {
 	if to.tls == nil {

@@ -52,8 +52,8 @@ func DialEvents(ctx context.Context, to Target, source netip.Addr, s Stream) (*E
 }
 
 // DialRooms is like DialEvents for the stream of those who enter and leave a tenant's rooms. Read it with ReadLine.
-func DialRooms(ctx context.Context, to Target, token string) (*Events, error) {
-	return dialStream(ctx, to, netip.Addr{}, "/v1/rooms?follow=true", "Authorization: Bearer "+token+"\r\n")
+func DialRooms(ctx context.Context, to Target, source netip.Addr, token string) (*Events, error) {
+	return dialStream(ctx, to, source, "/v1/rooms?follow=true", "Authorization: Bearer "+token+"\r\n")
 }
 
 func dialStream(ctx context.Context, to Target, source netip.Addr, path, headers string) (*Events, error) {

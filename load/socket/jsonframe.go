@@ -32,6 +32,9 @@ type request struct {
 	Activity       string          `json:"activity,omitempty"`
 	IdleMS         *int64          `json:"idleMs,omitempty"`
 	Active         bool            `json:"active,omitempty"`
+	Asleep         bool            `json:"asleep,omitempty"`
+	BackgroundMS   int64           `json:"backgroundMs,omitempty"`
+	WatchList      *[]string       `json:"watchList,omitempty"`
 	Add            *[]string       `json:"add,omitempty"`
 	Replace        bool            `json:"replace,omitempty"`
 	Watch          string          `json:"watch,omitempty"`
@@ -53,6 +56,10 @@ func EncodeJSON(f *messages.ClientFrame) ([]byte, error) {
 		h := x.Hello
 		r = request{Type: "hello", Token: h.Token, Endpoint: h.Endpoint, Device: h.Device, Session: h.Session, Ack: h.Ack}
 		r.LazyAcks, r.UnstoredList, r.Movable = h.LazyAcks, h.UnstoredList, h.Movable
+		r.Availability, r.Activity, r.IdleMS = h.Availability, h.Activity, h.IdleMs
+		if h.WatchList != nil {
+			r.WatchList = new(append([]string{}, h.WatchList.Users...))
+		}
 	case *messages.ClientFrame_Publish:
 		r = request{Type: "publish", Source: x.Publish.Source, Availability: x.Publish.Availability, Activity: x.Publish.Activity}
 		r.IdleMS = x.Publish.IdleMs
@@ -68,7 +75,7 @@ func EncodeJSON(f *messages.ClientFrame) ([]byte, error) {
 	case *messages.ClientFrame_Ack:
 		r = request{Type: "ack", Seq: x.Ack.Seq}
 	case *messages.ClientFrame_Activity:
-		r = request{Type: "activity", Active: x.Activity.Active}
+		r = request{Type: "activity", Active: x.Activity.Active, Asleep: x.Activity.Asleep, BackgroundMS: x.Activity.BackgroundMs}
 	case *messages.ClientFrame_Token:
 		r = request{Type: "token", Token: x.Token.Token}
 	case *messages.ClientFrame_Ping:
@@ -82,7 +89,7 @@ func EncodeJSON(f *messages.ClientFrame) ([]byte, error) {
 	return json.Marshal(&r)
 }
 
-type item struct{ User, Version, Availability, Activity string }
+type item struct{ User, Version, Availability, Activity, Device string }
 
 // member is a member of a group, which has only Presence, or of a room.
 type member struct {
@@ -103,7 +110,7 @@ type frame struct {
 	failure
 
 	Session, URL, Version        string
-	Resumed, LazyAcks            bool
+	Resumed, LazyAcks, Present   bool
 	Watching                     uint32
 	DelayMS                      int64
 	PingAfterMS, IdlePingAfterMS int64
@@ -161,7 +168,7 @@ func decode(message []byte) (*messages.ServerFrame, error) {
 	switch in.Type {
 	case "welcome":
 		f.Frame = &messages.ServerFrame_Welcome{Welcome: &messages.Welcome{
-			Session: in.Session, Resumed: in.Resumed, Watching: in.Watching, LazyAcks: in.LazyAcks,
+			Session: in.Session, Resumed: in.Resumed, Watching: in.Watching, LazyAcks: in.LazyAcks, Present: in.Present,
 			PingAfterMs: in.PingAfterMS, IdlePingAfterMs: in.IdlePingAfterMS,
 		}}
 	case "done":
@@ -199,7 +206,7 @@ func parseVersion(text string) (uint64, error) {
 }
 
 func (it *item) proto() *messages.PresenceItem {
-	return &messages.PresenceItem{User: it.User, Availability: it.Availability, Activity: it.Activity}
+	return &messages.PresenceItem{User: it.User, Availability: it.Availability, Activity: it.Activity, Device: it.Device}
 }
 
 func (e *failure) proto() *messages.Failure {

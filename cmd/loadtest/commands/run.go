@@ -158,7 +158,7 @@ func (o *Options) announce(out io.Writer, s *scenario.Scenario, people *scenario
 // needsOwnNodes returns an error if the scenario needs something that --target or --floor cannot provide.
 func (o *Options) needsOwnNodes(s *scenario.Scenario) error {
 	if o.Floor && (s.Target.Nodes > 1 || s.Population.Virtual > 0 || s.Connect.SSE > 0 || len(o.Target) > 0 ||
-		s.Population.Pages > 0 || s.Rooms.Share > 0 || s.Clients != scenario.Clients{}) {
+		s.Population.Pages > 0 || s.Rooms.Share > 0 || s.PhonesPublish() || s.Backend.Used() || s.Clients != scenario.Clients{}) {
 		return fmt.Errorf("--floor stands for a single node that takes sockets: %s wants more", s.Name)
 	}
 	var what string
@@ -169,6 +169,9 @@ func (o *Options) needsOwnNodes(s *scenario.Scenario) error {
 		what = "kills and pauses nodes"
 	case s.Population.Pages > 0 && len(o.Admin) == 0:
 		return fmt.Errorf("%s imports a directory for its pages: give --admin, or set population.pages to 0", s.Name)
+	case (s.Backend.Used() || s.Rooms.Followed && s.Rooms.Share > 0) && o.Issuer == "":
+		return fmt.Errorf("%s has a backend, which needs an application's token for each tenant, and only a test issuer signs those: "+
+			"give --issuer, or leave out the section backend and rooms.followed", s.Name)
 	case s.Policy.Unlimited:
 		what = "lifts the quotas of publishes (policy.unlimited)"
 	case s.Population.Stored > s.Population.Users && s.Population.Virtual == 0:
