@@ -24,7 +24,8 @@ func plainLines(w io.Writer) func(run.Progress) {
 			_, _ = fmt.Fprintf(w, "%-10s %5s  %s\n", "fault", clock(p.Elapsed), p.Faults[told])
 		}
 		since = append(since, p.Moment)
-		if began && !p.Last && p.Phase == last.Phase && p.Elapsed-at < plainEvery-plainEvery/10 {
+		// The time of the first phase begins again once the directories are imported.
+		if began && !p.Last && p.Phase == last.Phase && p.Elapsed >= at && p.Elapsed-at < plainEvery-plainEvery/10 {
 			return
 		}
 		began, last, at = true, p, p.Elapsed

@@ -132,3 +132,14 @@ func TestVerdictShowsANarrowMissWithEnoughDigits(t *testing.T) {
 		t.Errorf("no 0.695 in\n%s", &b)
 	}
 }
+
+func TestLinesGoOnAfterALongImport(t *testing.T) {
+	t.Parallel()
+	var b bytes.Buffer
+	tell := plainLines(&b)
+	tell(progress(run.Connecting, time.Minute))
+	tell(progress(run.Connecting, time.Second))
+	if !strings.Contains(b.String(), "connecting  0:01") {
+		t.Error(b.String())
+	}
+}
