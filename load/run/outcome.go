@@ -179,6 +179,7 @@ func (r *Run) server(o *report.Outcome) {
 	used := r.series.used[1].less(r.series.used[0])
 	if used.own > 0 && o.Load > 0 {
 		o.Values["tester.cpu"], o.Values["tester.memory"] = used.own/o.Load, r.series.memory
+		o.Values["tester.read"], o.Values["tester.written"] = used.read/o.Load, used.written/o.Load
 	}
 	o.Members = r.members(o.Load)
 	_, nodes, err := usageBetween(r.series.from, r.series.to)
@@ -198,9 +199,13 @@ func (r *Run) server(o *report.Outcome) {
 	if live := r.series.live; live[0].Heap > 0 && live[1].Sockets > 0 {
 		o.Values["server.live_per_socket"] = (live[1].Heap + live[1].Stack - live[0].Heap - live[0].Stack) / live[1].Sockets
 	}
+	written := r.series.written[1] - r.series.written[0]
+	if written > 0 {
+		o.Values["server.written"] = written / o.Load
+	}
 	if n := o.Values["answered.rate"] * o.Load; n > 0 {
 		o.Values["server.cpu_per_publish"] = nodes.CPU / n * float64(time.Second)
-		if written := r.series.written[1] - r.series.written[0]; written > 0 {
+		if written > 0 {
 			o.Values["server.written_per_publish"] = written / n
 		}
 	}

@@ -175,7 +175,8 @@ func New(cfg Config) *Run {
 			r.clients[d].slow = stopped
 		}
 	}
-	r.faults = faults{run: r, paused: make([]atomic.Bool, max(len(cfg.Targets), 1)), active: make([]atomic.Int32, len(cfg.Targets))}
+	nodes := max(len(cfg.Targets), cfg.Scenario.Target.Nodes, 1)
+	r.faults = faults{run: r, paused: make([]atomic.Bool, nodes), active: make([]atomic.Int32, nodes)}
 	var stores []string
 	if cfg.Fleet != nil {
 		r.faults.nodes, stores = cfg.Fleet.Nodes, cfg.Fleet.Stores()

@@ -40,16 +40,22 @@ type series struct {
 	peak              float64          // the nodes' highest memory use during the load
 }
 
-// usage is the CPU time in seconds used by the load tester and by the whole machine.
-type usage struct{ own, machine float64 }
+// usage is what has been used on this machine.
+type usage struct {
+	own, machine  float64 // the CPU seconds of the load tester, and of all processes
+	read, written float64 // the load tester's bytes
+}
 
 func usageNow() (u usage, memory float64) {
 	u.own, memory = target.OwnUsage()
 	u.machine = target.MachineUsage()
+	u.read, u.written = target.OwnTraffic()
 	return u, memory
 }
 
-func (u usage) less(o usage) usage { return usage{u.own - o.own, u.machine - o.machine} }
+func (u usage) less(o usage) usage {
+	return usage{u.own - o.own, u.machine - o.machine, u.read - o.read, u.written - o.written}
+}
 
 // written returns the bytes that the load tester's own nodes have written to disks. It returns 0 in a test with faults,
 // because a node that restarts counts from zero.

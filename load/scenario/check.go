@@ -58,8 +58,11 @@ func (s *Scenario) contradictions() (out []contradiction) {
 	if s.Activity.Until == UntilReceived && s.Slow.Stopped > 0 {
 		say("activity.until", "received: those who stop reading (slow.stopped) receive nothing")
 	}
-	if s.Population.Stored > s.Population.Users && s.Population.Virtual == 0 && s.Target.Nodes > storedNodes {
+	if s.Population.Stored > s.Population.Users && s.Population.Virtual == 0 && s.Target.Nodes-s.Target.Gateways > storedNodes {
 		say("population.stored", "without population.virtual everybody is stored at each node, of which there can be %d at most", storedNodes)
+	}
+	if t := s.Target; t.Gateways >= t.Nodes {
+		say("target.gateways", "%d of %d nodes leave none that stores users: raise target.nodes", t.Gateways, t.Nodes)
 	}
 	if s.Activity.HotEvery > 0 && s.Population.Hot.Users == 0 {
 		say("activity.hot_every", "there are no hot users: set population.hot")

@@ -10,6 +10,7 @@ import (
 // Target describes the nodes that the load tester starts when --target is not given.
 type Target struct {
 	Nodes         int  // cluster size; 1 is a standalone node
+	Gateways      int  // the first so many of them only serve clients, and the others only store users; 0 if all do both
 	DefaultLimits bool // they keep their limits of sockets and handshakes
 }
 

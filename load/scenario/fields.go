@@ -62,7 +62,11 @@ func (p *parser) scenario(s *Scenario) fields {
 			})
 		},
 		"target": func(path string, n *yaml.Node) {
-			p.mapping(path, n, fields{"nodes": p.integer(&s.Target.Nodes, 1, mostNodes), "default_limits": p.boolean(&s.Target.DefaultLimits)})
+			p.mapping(path, n, fields{
+				"nodes":          p.integer(&s.Target.Nodes, 1, mostNodes),
+				"gateways":       p.integer(&s.Target.Gateways, 0, mostNodes),
+				"default_limits": p.boolean(&s.Target.DefaultLimits),
+			})
 		},
 		"faults": func(path string, n *yaml.Node) { p.faults(s, path, n) },
 		"objectives": func(path string, n *yaml.Node) {

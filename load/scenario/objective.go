@@ -72,6 +72,7 @@ var units = func() map[string]Unit {
 		"recovery.clients": Time, "recovery.surge": Time, "ready.peak_rate": PerSecond, "ready.worst_share": Count,
 		"bystanders.worst": Time, "bystanders.logins": Time, "bystanders.fault": Time, "bystanders.return": Time,
 		"limit.rate": PerSecond, "server.store_batch": Time, "server.written_per_publish": Bytes, "tester.memory": Bytes,
+		"server.written": Bytes, "tester.read": Bytes, "tester.written": Bytes,
 		"tester.cpu": Count, "tester.cpu_per_delivery": Time, "others.cpu": Count,
 	}
 	for _, name := range []string{

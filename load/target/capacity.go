@@ -19,6 +19,7 @@ type Need struct {
 	Stored    int  // users in the store, including those who never log in; 0 means Users
 	OwnNode   bool // the nodes also run on this machine
 	Nodes     int  // number of nodes, with OwnNode; 0 means 1
+	Gateways  int  // those of the nodes that alone serve clients; 0 if all do
 	Loopback  bool // the targets are loopback addresses, so several source addresses can be used
 	Elsewhere int  // watches simulated by other parts of the test
 	Targets   int
@@ -66,10 +67,10 @@ func (n Need) Memory() uint64 {
 }
 
 // files returns the file descriptor limit that the test needs, and the number of sockets that fit within limit. A
-// single child node inherits the limit and reserves more of it than the load tester does.
+// child node with all the clients inherits the limit and reserves more of it than the load tester does.
 func (n Need) files(limit int) (want, fit int) {
 	want, fit = n.Sockets+spareFiles, limit-spareFiles
-	if n.OwnNode && n.Nodes <= 1 {
+	if n.OwnNode && (n.Nodes <= 1 || n.Gateways == 1) {
 		return node.FilesFor(n.Sockets, 0), min(fit, node.SocketsFor(limit))
 	}
 	return want, fit

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ type Config struct {
 	Command  []string // the program, and any arguments that precede the serve command
 	Dir      string   // directory for the nodes' data and logs; Stop does not remove it
 	Nodes    int      // 0 means 1
+	Gateways int      // the first so many nodes only serve clients, and the others only store users; 0 if all do both
 	Issuer   string
 	Audience string
 	Sockets  int      // connections that each node must accept; negative keeps the default limits
@@ -34,8 +36,9 @@ const ClusterName = "loadtest"
 // Fleet is a set of nodes that run as child processes. Its methods are not safe for concurrent use, but another
 // goroutine may inject faults into its nodes.
 type Fleet struct {
-	Nodes  []*Node
-	failed chan error
+	Nodes    []*Node
+	gateways int // see Config
+	failed   chan error
 }
 
 // Start starts the nodes and waits until all are ready and have formed a cluster. They run until Stop is called or this
@@ -46,7 +49,7 @@ func Start(ctx context.Context, c Config) (*Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	fleet := &Fleet{failed: make(chan error, count)}
+	fleet := &Fleet{gateways: c.Gateways, failed: make(chan error, count)}
 	for i := range count {
 		fleet.Nodes = append(fleet.Nodes, newNode(c, i, free[i*portsEach:], fleet.failed))
 	}
@@ -72,8 +75,9 @@ func (f *Fleet) fill(s *Stored) error {
 	}
 	errs, now := make([]error, len(f.Nodes)), time.Now()
 	var filling sync.WaitGroup
-	for i, n := range f.Nodes {
-		filling.Go(func() { errs[i] = s.write(n.data, now, len(f.Nodes) == 1) })
+	stores := f.Nodes[f.gateways:]
+	for i, n := range stores {
+		filling.Go(func() { errs[i] = s.write(n.data, now, len(stores) == 1) })
 	}
 	filling.Wait()
 	return errors.Join(errs...)
@@ -143,9 +147,9 @@ func (f *Fleet) notSynced(ctx context.Context) error {
 // Failed returns a channel that receives an error for each node that exits unexpectedly.
 func (f *Fleet) Failed() <-chan error { return f.failed }
 
-// URLs returns the nodes' public URLs.
+// URLs returns the public URLs of the nodes that serve clients.
 func (f *Fleet) URLs() []string {
-	return each(f.Nodes, func(n *Node) string { return n.URL })
+	return each(f.Nodes[:cmp.Or(f.gateways, len(f.Nodes))], func(n *Node) string { return n.URL })
 }
 
 // Admins returns the URLs of the nodes' admin listeners.
@@ -212,5 +216,11 @@ func newNode(c Config, i int, free []int, failed chan<- error) *Node {
 		n.Gossip, n.peer = local(free[2]), local(free[3])
 	}
 	n.args = c.arguments(n)
+	switch {
+	case i < c.Gateways:
+		n.args = append(n.args, "--roles", "gateway")
+	case c.Gateways > 0:
+		n.args = append(n.args, "--roles", "presence")
+	}
 	return n
 }

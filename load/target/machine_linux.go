@@ -58,11 +58,19 @@ func onDisk(info fs.FileInfo) float64 {
 }
 
 // writtenBy returns the bytes that a process has sent to disks, or has left for Linux to send.
-func writtenBy(pid int) (bytes float64) {
+func writtenBy(pid int) float64 { return ioCounter(pid, "write_bytes") }
+
+// OwnTraffic returns the bytes that this process has read and written, which are nearly all those of its sockets.
+func OwnTraffic() (read, written float64) {
+	return ioCounter(os.Getpid(), "rchar"), ioCounter(os.Getpid(), "wchar")
+}
+
+// ioCounter returns a counter of /proc/PID/io, or 0.
+func ioCounter(pid int, name string) (value float64) {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid)) // on error, parsing fails
-	_, rest, _ := strings.Cut(string(text), "\nwrite_bytes:")
-	_, _ = fmt.Sscan(rest, &bytes) // on error, the result is 0
-	return bytes
+	_, rest, _ := strings.Cut("\n"+string(text), "\n"+name+":")
+	_, _ = fmt.Sscan(rest, &value) // on error, the result is 0
+	return value
 }
 
 // MachineUsage returns the CPU seconds used by all processes since boot.

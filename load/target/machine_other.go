@@ -23,5 +23,8 @@ func writtenBy(int) float64 { return 0 }
 // OwnUsage returns zeros: it is implemented only on Linux.
 func OwnUsage() (cpu, memory float64) { return 0, 0 }
 
+// OwnTraffic returns zeros: it is implemented only on Linux.
+func OwnTraffic() (read, written float64) { return 0, 0 }
+
 // MachineUsage returns 0: it is implemented only on Linux.
 func MachineUsage() float64 { return 0 }

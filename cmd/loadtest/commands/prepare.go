@@ -142,7 +142,7 @@ func (o *Options) start(ctx context.Context, p *prepared) error {
 	issuer := identity.NewIssuer(p.keys.URL, key, o.needs(p))
 	issuer.Life = s.Connect.Token
 	c := target.Config{
-		Command: program, Dir: dir, Nodes: s.Target.Nodes, Issuer: p.keys.URL, Audience: identity.Audience,
+		Command: program, Dir: dir, Nodes: s.Target.Nodes, Gateways: s.Target.Gateways, Issuer: p.keys.URL, Audience: identity.Audience,
 		Sockets: sockets(p.config.People), NoFsync: o.NoFsync, Floor: o.Floor,
 	}
 	secure, err := p.configure(&c)

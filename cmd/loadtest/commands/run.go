@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"rollcall/load/report"
 	"rollcall/load/run"
 	"rollcall/load/scenario"
+	"rollcall/load/sizing"
 	"rollcall/load/target"
 	"rollcall/node/heap"
 )
@@ -50,6 +52,7 @@ type Options struct {
 	MetricsListen string        `placeholder:"HOST:PORT" help:"Serve the running test's metrics for Prometheus at /metrics of this address."`
 	Plain         bool          `help:"Print lines instead of a table, as when the output is not a terminal."`
 	Force         bool          `help:"Run even if this machine lacks memory, descriptors or ports."`
+	Variant       string        `hidden:"" help:"A test of loadtest sizing, in JSON."`
 	Sources       int           `kong:"-"` // the number of loopback addresses, for programs that fill in Options themselves
 	SourceList    []string      `name:"sources" placeholder:"ADDRESS" help:"Local addresses or prefixes to connect from, such as 10.0.0.5,10.0.1.0/28. A number takes so many of 127.0.0.2 and following. Default: on loopback, as many as are needed."`
 
@@ -205,6 +208,13 @@ func (o *Options) adjust(s *scenario.Scenario) error {
 	case o.Users != 0:
 		s.Scale(o.Users)
 	}
+	if o.Variant != "" {
+		var t sizing.Test
+		if err := json.Unmarshal([]byte(o.Variant), &t); err != nil {
+			return fmt.Errorf("--variant: %w", err)
+		}
+		t.Apply(s)
+	}
 	if o.Duration != 0 {
 		s.Warmup = time.Duration(float64(s.Warmup) * float64(o.Duration) / float64(s.Duration))
 		s.Duration = o.Duration
@@ -252,6 +262,7 @@ func (o *Options) need(s *scenario.Scenario, people *scenario.People) target.Nee
 	need := target.Need{
 		Sockets: all(sockets(people)), Endpoints: all(endpoints), Pairs: all(pairs), Hosted: all(hosted), Users: s.Population.Users, Stored: s.Population.Stored,
 		OwnNode: len(o.Target) == 0, Nodes: s.Target.Nodes, Loopback: len(o.Target) == 0 || loopback(o.Target), Targets: max(len(o.Target), 1),
+		Gateways: s.Target.Gateways,
 	}
 	if s.Rooms.Followed {
 		need.Sockets += s.Population.Tenants

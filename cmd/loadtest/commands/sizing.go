@@ -2,147 +2,208 @@ package commands
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
-	"time"
-
-	"go.yaml.in/yaml/v4"
 
 	"rollcall/cmd/serve"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
+	"rollcall/load/sizing"
 	"rollcall/load/target"
 )
 
 // sizingFlags holds the flags of loadtest sizing.
 type sizingFlags struct {
+	Scenario string `arg:"" optional:"" default:"office" help:"Name of a scenario with a steady load, or a YAML file. Default: office."`
+
+	People  []int  `default:"10000,100000,1000000" help:"Numbers of people for whom machines are listed."`
+	Users   int    `help:"People in the tests. Default: as many as keep this machine busy, and as it holds."`
+	Nodes   int    `help:"Predict the use of so many nodes with both roles, instead of choosing machines."`
+	Check   bool   `help:"After the prediction, play the largest number of --people on this machine, and compare."`
 	Runs    int    `default:"3" help:"Runs of each test; the tables show their medians."`
-	Reports string `placeholder:"DIR" help:"Directory that keeps each test's scenario and report. A test whose report is there is not run again. Default: a temporary one."`
+	Reports string `placeholder:"DIR" help:"Directory that keeps each test's report. A test whose report is there is not run again. Default: a temporary one."`
 	Into    string `placeholder:"FILE" help:"Markdown file whose part between the markers sizing:begin and sizing:end is rewritten. Default: print the tables."`
 }
 
-// Run measures, fits the model and writes the tables.
-func (s *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
-	if s.Runs < 1 {
-		return fmt.Errorf("--runs %d: use 1 or more", s.Runs)
-	}
-	if s.Reports == "" {
-		if s.Reports, err = os.MkdirTemp("", "rollcall-sizing-"); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(s.Reports)) }()
-	}
-	if err := os.MkdirAll(s.Reports, 0o750); err != nil {
-		return err
-	}
-	measured := report.Measured{}
-	for run := range s.Runs { // interleave the sizes, so that a slow minute affects them all alike
-		if err := s.round(ctx, out, measured, run+1); err != nil {
-			return err
-		}
-	}
-	costs := map[sizingTest]sizingCost{}
-	for _, t := range sizingTests {
-		costs[t] = sizingCost{CPU: median(measured[t.Name], "server.cpu"), Memory: median(measured[t.Name], "server.memory")}
-	}
-	tables, err := sizingTables(costs)
-	if err != nil {
-		return err
-	}
-	var text strings.Builder
-	text.WriteString(s.method(measured) + tables)
-	noteInvalid(&text, measured, nil)
-	return writePart(out, s.Into, "sizing", text.String())
-}
+const (
+	mostPeople      = 1_000_000_000
+	mostSizingNodes = 9
+)
 
-// round runs each test once.
-func (s *sizingFlags) round(ctx context.Context, out io.Writer, into report.Measured, run int) error {
-	for _, t := range sizingTests {
-		file := filepath.Join(s.Reports, t.Name+".yaml")
-		text, err := officeFor(t)
-		if err == nil {
-			err = os.WriteFile(file, text, 0o600)
-		}
-		if err != nil {
-			return err
-		}
-		o, err := s.play(ctx, out, file, fmt.Sprintf("%s.%d", t.Name, run))
-		if err != nil {
-			return err
-		}
-		into[t.Name] = append(into[t.Name], o)
+func (f *sizingFlags) check() error {
+	switch {
+	case f.Runs < 1:
+		return fmt.Errorf("--runs %d: use 1 or more", f.Runs)
+	case len(f.People) == 0 || slices.Min(f.People) < sizing.LeastPeople || slices.Max(f.People) > mostPeople:
+		return fmt.Errorf("--people: use numbers from %d to %d, without commas inside them", sizing.LeastPeople, mostPeople)
+	case f.Users != 0 && f.Users < sizing.LeastPeople:
+		return fmt.Errorf("--users %d: with fewer than %d, their cost cannot be told from that of the nodes", f.Users, sizing.LeastPeople)
+	case f.Nodes < 0 || f.Nodes > mostSizingNodes:
+		return fmt.Errorf("--nodes %d: use 1 to %d", f.Nodes, mostSizingNodes)
 	}
 	return nil
 }
 
-// officeFor returns the file of the scenario office, changed for a test.
-func officeFor(t sizingTest) ([]byte, error) {
-	text, _ := scenario.Text("office")
-	var file map[string]any
-	if err := yaml.Unmarshal(text, &file); err != nil {
-		return nil, err
+// Run measures, fits the model and writes the tables.
+func (f *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
+	if err := f.check(); err != nil {
+		return err
 	}
-	set := func(section, field string, value any) { file[section].(map[string]any)[field] = value }
-	set("population", "users", t.People)
-	set("population", "pages", t.Pages)
-	set("target", "nodes", t.Nodes)
-	set("activity", "rate", t.Rate())
-	set("connect", "over", (time.Duration(t.People) * time.Second / sizingLogins).String())
-	set("connect", "in_flight", sizingInFlight)
-	// The warm-up lets the logins' garbage go, and the rest is one period of lease renewals.
-	file["name"], file["warmup"], file["duration"] = t.Name, "15s", "55s"
-	delete(file, "about")
-	return yaml.Marshal(file)
+	z := &sizer{sizingFlags: *f, out: out, shape: sizing.Split, played: report.Measured{}}
+	if f.Nodes > 0 {
+		z.shape = sizing.Shape{Stores: f.Nodes}
+	}
+	if z.scenario, err = load(f.Scenario); err != nil {
+		return err
+	}
+	if err := sizing.Check(z.scenario); err != nil {
+		return err
+	}
+	if z.Reports == "" {
+		if z.Reports, err = os.MkdirTemp("", "rollcall-sizing-"); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(z.Reports)) }()
+	}
+	if err := os.MkdirAll(z.Reports, 0o750); err != nil {
+		return err
+	}
+	return z.size(ctx)
 }
 
-// People log in for a test at sizingLogins a second, or as fast as the machine handles sizingInFlight at once.
+// sizer is one run of loadtest sizing.
+type sizer struct {
+	sizingFlags
+	out      io.Writer
+	scenario *scenario.Scenario
+	shape    sizing.Shape
+	played   report.Measured // by the names of the tests
+}
+
+func (z *sizer) size(ctx context.Context) error {
+	whole := sizing.Test{Shape: z.shape, People: slices.Max(z.People), Pace: 1}
+	if z.Check {
+		if err := z.fits(whole); err != nil {
+			return fmt.Errorf("--check: %w", err)
+		}
+	}
+	busy, err := z.chooseBusy(ctx, whole.People)
+	if err != nil {
+		return err
+	}
+	costs, err := z.measure(ctx, sizing.Tests(busy)...)
+	if err != nil {
+		return err
+	}
+	model, err := sizing.Fit(busy, costs, z.scenario.Population.Pages > 0)
+	if err != nil {
+		return err
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "`%s` with Rollcall %s on %s, shared by nodes and load. Runs of each test, for the medians: %d. Other processes took at most %.2f CPUs.\n",
+		z.scenario.Name, serve.Build().Version, target.Describe(), z.Runs, othersCPU(z.played))
+	text.WriteString(model.Tables(z.People))
+	noteInvalid(&text, z.played, nil)
+	if err := writePart(z.out, z.Into, "sizing", text.String()); err != nil || !z.Check {
+		return err
+	}
+	_, _ = fmt.Fprintln(z.out)
+	if costs, err = z.measure(ctx, whole); err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(z.out, "\n", model.Verdict(whole, costs[whole]))
+	return err
+}
+
 const (
-	sizingLogins   = 500
-	sizingInFlight = 64
+	// trialPeople is the size of the test that shows how many people this machine can play.
+	trialPeople = 2000
+	// busyShare is the share of this machine's CPUs that the nodes and the load tester should use together.
+	busyShare = 0.6
 )
 
-// play returns the saved report with the given name. If there is none, it runs the scenario first.
-func (s *sizingFlags) play(ctx context.Context, out io.Writer, source, name string) (*report.Outcome, error) {
-	file := filepath.Join(s.Reports, name+".json")
+// chooseBusy returns the largest busy test that this machine plays without strain.
+func (z *sizer) chooseBusy(ctx context.Context, wanted int) (sizing.Test, error) {
+	busy := func(people int) sizing.Test { return sizing.Busy(z.scenario, z.shape, people, wanted) }
+	if z.Users != 0 {
+		return busy(z.Users), nil
+	}
+	trial := busy(min(trialPeople, wanted))
+	o, err := z.play(ctx, trial, 1)
+	if err != nil {
+		return trial, err
+	}
+	factor := busyShare * float64(runtime.NumCPU()) / (o.Values["server.cpu"] + o.Values["tester.cpu"])
+	people := min(float64(trial.People)*factor, float64(wanted))
+	for ; people > sizing.LeastPeople; people *= 0.9 {
+		if t := busy(int(people) / 100 * 100); z.fits(t) == nil {
+			return t, nil
+		}
+	}
+	return busy(sizing.LeastPeople), nil
+}
+
+// fits returns an error if this machine cannot hold a test.
+func (z *sizer) fits(t sizing.Test) error {
+	s := *z.scenario
+	t.Apply(&s)
+	if err := s.Check(); err != nil {
+		return err
+	}
+	_, err := (&Options{}).people(&s)
+	return err
+}
+
+// measure returns the median cost of each test. It interleaves them, so that a slow minute affects them all alike.
+func (z *sizer) measure(ctx context.Context, tests ...sizing.Test) (map[sizing.Test]sizing.Cost, error) {
+	reports, costs := map[sizing.Test][]*report.Outcome{}, map[sizing.Test]sizing.Cost{}
+	for run := range z.Runs {
+		for _, t := range tests {
+			o, err := z.play(ctx, t, run+1)
+			if err != nil {
+				return nil, err
+			}
+			reports[t] = append(reports[t], o)
+			z.played[t.Name()] = reports[t]
+			if costs[t], err = sizing.CostOf(t, reports[t]); err != nil {
+				return nil, fmt.Errorf("%s: %w: measure on an idle machine, or with fewer --users", z.file(t, run+1), err)
+			}
+		}
+	}
+	return costs, nil
+}
+
+func (z *sizer) file(t sizing.Test, run int) string {
+	return filepath.Join(z.Reports, fmt.Sprintf("%s-%s.%d.json", z.scenario.Name, t.Name(), run))
+}
+
+// play returns the kept report of a run. If there is none, it plays the test first.
+func (z *sizer) play(ctx context.Context, t sizing.Test, run int) (*report.Outcome, error) {
+	file := z.file(t, run)
 	if _, err := os.Stat(file); errors.Is(err, fs.ErrNotExist) {
-		if err := (&Figures{Scale: 1}).play(ctx, out, s.Reports, report.Measured{}, source); err != nil {
+		variant, _ := json.Marshal(t) // it has only numbers
+		_, _ = fmt.Fprintf(z.out, "%s, run %d\n", t.Name(), run)
+		if err := (&Figures{Scale: 1}).play(ctx, io.Discard, z.Reports, report.Measured{}, z.Scenario, "--variant", string(variant)); err != nil {
 			return nil, err
 		}
-		if err := errors.Join(ctx.Err(), os.Remove(filepath.Join(s.Reports, "test.html"))); err != nil {
+		if err := errors.Join(ctx.Err(), os.Remove(filepath.Join(z.Reports, "test.html"))); err != nil {
 			return nil, err // an interrupted test is not kept
 		}
-		if err := os.Rename(filepath.Join(s.Reports, "test.json"), file); err != nil {
+		if err := os.Rename(filepath.Join(z.Reports, "test.json"), file); err != nil {
 			return nil, err
 		}
 	}
 	o, err := report.Read(file)
-	if err == nil && (o.Values["lost"]+o.Values["unanswered"] > 0 || o.Values["server.cpu"] == 0) {
-		err = fmt.Errorf("%s: the test lost changes, left publishes unanswered or has no CPU time of the nodes", file)
+	if err == nil && o.Source != z.scenario.Source {
+		return nil, fmt.Errorf("%s is of another version of the scenario: remove it, or name other --reports", file)
 	}
 	return o, err
-}
-
-// median returns the median of a metric over the tests, or 0 if there are none.
-func median(tests []*report.Outcome, metric string) float64 {
-	if len(tests) == 0 {
-		return 0
-	}
-	var values []float64
-	for _, o := range tests {
-		values = append(values, o.Values[metric])
-	}
-	slices.Sort(values)
-	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
-}
-
-// method returns the sentence about the machine and the method that precedes the tables.
-func (s *sizingFlags) method(measured report.Measured) string {
-	return fmt.Sprintf("Rollcall %s on %s, shared by nodes and load. Runs of each test, for the medians: %d. Other processes took at most %.2f CPUs.\n\n",
-		serve.Build().Version, target.Describe(), s.Runs, othersCPU(measured))
 }

@@ -5,52 +5,84 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
 	"rollcall/load/report"
 	"rollcall/load/scenario"
+	"rollcall/load/sizing"
+	"rollcall/test/testkit"
 )
 
-// If all reports exist, the command runs no test and fits the model to their medians.
+// If all reports exist, the command plays no test.
 func TestSizingFromKeptReports(t *testing.T) {
 	dir := t.TempDir()
-	keep := func(name string, cpu, lost float64) {
-		o := report.Outcome{Format: report.Format, Scenario: name, Values: map[string]float64{"server.cpu": cpu, "server.memory": cpu * (1 << 30), "lost": lost}}
+	office, err := scenario.Load("office")
+	testkit.Must(t, err)
+	keep := func(people int, pace, cpu float64, source string) {
+		o := report.Outcome{Format: report.Format, Source: source, Members: []report.Member{{Measured: true, CPU: cpu, Memory: float64(people) * 30e3}}}
 		var b bytes.Buffer
-		if err := o.WriteJSON(&b); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(dir, name+".json"), b.Bytes(), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testkit.Must(t, o.WriteJSON(&b))
+		test := sizing.Test{Shape: sizing.Shape{Stores: 1}, People: people, Pace: pace}
+		testkit.Must(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("office-%s.1.json", test.Name())), b.Bytes(), 0o600))
 	}
-	for name, cpu := range map[string]float64{
-		"empty": 0.03, "apps": 0.21, "pages": 0.41, "office-1": 0.31, "office-3": 0.45, "office-6": 0.6, "office-9": 0.57,
-	} {
-		for run, factor := range []float64{3, 0.5, 1} {
-			keep(fmt.Sprintf("%s.%d", name, run+1), cpu*factor, 0)
-		}
-	}
+	keep(50, 0, 0.01, office.Source)
+	keep(500, 0, 0.019, office.Source)
+	keep(500, 4, 0.039, office.Source)
+	keep(2000, 1, 0.05, office.Source)
+	command := sizingFlags{Scenario: "office", People: []int{2000}, Users: 500, Nodes: 1, Check: true, Runs: 1, Reports: dir}
 	var out strings.Builder
-	command := sizingFlags{Runs: 3, Reports: dir}
-	if err := command.Run(t.Context(), &out); err != nil {
-		t.Fatal(err)
+	testkit.Must(t, command.Run(t.Context(), &out))
+	prediction, verdict, _ := strings.Cut(out.String(), "**Checked**")
+	if !strings.Contains(prediction, "| 2,000 | 0.07 CPUs") || !strings.Contains(verdict, "off by +40 %") {
+		t.Errorf("got\n%s", &out)
 	}
-	for _, want := range []string{"| 6 | 10,000 | 50 % | 0.60 (-15 %) |", "| a person with the page | 40.0 µs |"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("no %q in\n%s", want, out.String())
+
+	keep(500, 0, 0.019, "name: office")
+	if err := command.Run(t.Context(), &out); err == nil || !strings.Contains(err.Error(), "another version of the scenario") {
+		t.Errorf("a report of another scenario: %v", err)
+	}
+}
+
+func TestSizingNamesMistakes(t *testing.T) {
+	for args, want := range map[string]string{
+		"--people 600,000":                     "without commas",
+		"--users 100":                          "--users 100",
+		"--nodes 10":                           "--nodes 10",
+		"chaos":                                "leave out faults",
+		"--people 9000000 --check --users 500": "--check: this machine cannot hold",
+	} {
+		if out, err := loadtest(t, append([]string{"sizing"}, strings.Fields(args)...)...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q\n%s", args, err, want, out)
 		}
 	}
-	for _, test := range sizingTests {
-		text, _ := os.ReadFile(filepath.Join(dir, test.Name+".yaml"))
-		s, err := scenario.Parse(test.Name, text)
-		if err != nil || !s.Clients.TLS || s.Target.Nodes != test.Nodes || s.Population.Users != test.People || s.Population.Pages != test.Pages {
-			t.Errorf("%s: %v, %+v", test.Name, err, s)
-		}
+}
+
+func TestGatewaysBesideStoringNodes(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	base := filepath.Join(t.TempDir(), "out")
+	out, err := loadtest(t, "run", "--report", base, scenarioFile(t, `
+name: pool
+duration: 2s
+population: {users: 40}
+connect: {over: 200ms}
+activity: {rate: 10}
+target: {nodes: 3, gateways: 2}
+objectives: [lost == 0, delivered > 50]
+`))
+	if err != nil {
+		t.Fatal(err, out)
 	}
-	keep("office-6.2", 0.5, 1)
-	if err := command.Run(t.Context(), &out); err == nil || !strings.Contains(err.Error(), "office-6.2.json") {
-		t.Errorf("a test that lost a change: %v", err)
+	o, err := report.Read(base + ".json")
+	testkit.Must(t, err)
+	if m := o.Members; len(m) != 3 || m[0].Sockets != 20 || m[1].Sockets != 20 || m[2].Sockets != 0 || m[2].Watched != 0 {
+		t.Errorf("got %+v", m)
+	}
+	for _, metric := range []string{"server.written", "tester.read", "tester.written"} {
+		if runtime.GOOS == "linux" && o.Values[metric] == 0 {
+			t.Errorf("%s was not measured", metric)
+		}
 	}
 }

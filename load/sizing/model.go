@@ -1,0 +1,92 @@
+package sizing
+
+import "errors"
+
+// terms give the use of all nodes of one role.
+type terms struct {
+	node    Use // for each node, without people
+	holding Use // for each person who does nothing
+	acting  Use // more for each person who acts at the scenario's pace
+	gateway Use // more for each such person and each gateway but the first, since that gets the changes too
+}
+
+// people returns the use for people, without that of the nodes themselves.
+func (t terms) people(people float64, gateways int) Use {
+	further := t.gateway.times(float64(max(gateways-1, 0)))
+	return t.holding.plus(t.acting).plus(further).times(people)
+}
+
+// Model predicts what a scenario costs.
+type Model struct {
+	busy             Test
+	costs            map[Test]Cost
+	stores, gateways terms
+	directory        bool // the people are in a directory, which every node holds
+}
+
+// Fit returns the model that gives exactly the costs of Tests(busy).
+func Fit(busy Test, costs map[Test]Cost, directory bool) (*Model, error) {
+	m := &Model{busy: busy, costs: costs, directory: directory}
+	m.stores = fitRole(busy, func(t Test) (Use, int) { return costs[t].Stores, t.Stores })
+	if busy.Gateways > 0 {
+		m.gateways = fitRole(busy, func(t Test) (Use, int) { return costs[t].Gateways, t.Gateways })
+	}
+	person := m.stores.people(1, 1).plus(m.gateways.people(1, 1))
+	if person[cpu] == 0 || person[memory] == 0 {
+		return nil, errors.New("people seem to cost nothing, so other work has disturbed the tests: measure again on an idle machine")
+	}
+	return m, nil
+}
+
+// fitRole takes each term from the difference between two tests. measured returns a role's use and its number of nodes.
+func fitRole(busy Test, measured func(Test) (Use, int)) (t terms) {
+	empty, nodes := measured(busy.empty())
+	resting, _ := measured(busy.resting())
+	working, _ := measured(busy)
+
+	t.node = empty.times(1 / float64(nodes))
+	t.holding = resting.above(empty).times(1 / float64(busy.People-fewPeople))
+	t.acting = working.above(resting).times(1 / busy.activity())
+
+	// The memory that work adds is in the buffers of the store and the links, which do not grow with the people.
+	t.node[memory] += working.above(resting)[memory] / float64(nodes)
+	t.acting[memory] = 0
+	// Only phones in the background make the number of connections differ, and that by chance.
+	t.acting[connections] = 0
+
+	if busy.Gateways > 0 {
+		wider, moreNodes := measured(busy.wider())
+		further := wider.above(working.plus(t.node.times(float64(moreNodes - nodes)))).times(1 / float64(moreGateways-busy.Gateways))
+		t.gateway = Use{
+			cpu:       further[cpu] / busy.activity(),
+			fromNodes: further[fromNodes] / busy.activity(),
+			memory:    further[memory] / float64(busy.People),
+		}
+	}
+
+	// Without people, the load tester's only traffic is the nodes' metrics.
+	t.node[toClients] = 0
+	t.node[fromClients] = 0
+	t.node[connections] = 0
+	return t
+}
+
+// directoryBytes is the memory of a person's entry in the directory: 960 bytes of heap, and a quarter more as headroom.
+const directoryBytes = 1200
+
+// cost predicts the use of a cluster. A model that was fitted without gateways knows only the shape of its tests.
+func (m *Model) cost(shape Shape, people float64) Cost {
+	if shape.Gateways == 0 && m.busy.Gateways > 0 {
+		// Each node has both roles in one process.
+		split := m.cost(Shape{shape.Stores, shape.Stores}, people)
+		return Cost{Stores: split.total().above(m.gateways.node.times(float64(shape.Stores)))}
+	}
+	c := Cost{
+		Stores:   m.stores.node.times(float64(shape.Stores)).plus(m.stores.people(people, shape.Gateways)),
+		Gateways: m.gateways.node.times(float64(shape.Gateways)).plus(m.gateways.people(people, shape.Gateways)),
+	}
+	if m.directory {
+		c.Stores[memory] += directoryBytes * people * float64(max(shape.Stores-m.busy.Stores, 0))
+	}
+	return c
+}
