@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -194,13 +195,34 @@ func untold(entries map[shownAs]shown, sights []sight, policies map[presence.Ver
 		}
 		done[k] = true
 		if told, ok := entries[k]; !ok {
-			out = append(out, fmt.Sprintf("the feed has not told version %s of user %d, %s, seen at %s",
-				s.version, s.user, s.state, s.at.Format("15:04:05.000")))
+			out = append(out, fmt.Sprintf("the feed has not told version %s of user %d, %s, seen at %s by %d watchers; it has told %v",
+				s.version, s.user, s.state, s.at.Format("15:04:05.000"), witnesses(sights, k), toldAround(entries, k)))
 		} else if told != s.state {
 			out = append(out, fmt.Sprintf("the feed has told version %s of user %d as %s, seen was %s", s.version, s.user, told, s.state))
 		}
 	}
 	return out
+}
+
+// witnesses returns how often a version was seen. One that a gateway has raised is seen by one watcher only.
+func witnesses(sights []sight, k shownAs) (n int) {
+	for _, s := range sights {
+		if s.user == k.user && s.version == k.version {
+			n++
+		}
+	}
+	return n
+}
+
+// toldAround returns the feed's entries of a user within five seconds of a version.
+func toldAround(entries map[shownAs]shown, k shownAs) (near []string) {
+	for other, state := range entries {
+		if apart := other.version.Millis() - k.version.Millis(); other.user == k.user && max(apart, -apart) < 5000 {
+			near = append(near, fmt.Sprint(other.version, " ", state))
+		}
+	}
+	slices.Sort(near)
+	return near
 }
 
 // fed waits until the feed has told all that watchers have seen.
