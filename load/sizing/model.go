@@ -4,7 +4,7 @@ import "errors"
 
 // terms give the use of all nodes of one role.
 type terms struct {
-	node    Use // for each node, without people
+	node    Use // for each node that has work
 	holding Use // for each person who does nothing
 	acting  Use // more for each person who acts at the scenario's pace
 	gateway Use // more for each such person and each gateway but the first, since that gets the changes too
@@ -24,7 +24,7 @@ type Model struct {
 	directory        bool // the people are in a directory, which every node holds
 }
 
-// Fit returns the model that gives exactly the costs of Tests(busy).
+// Fit returns the model for the costs of Tests(busy). It is a line that touches the curve of costs at the busy test.
 func Fit(busy Test, costs map[Test]Cost, directory bool) (*Model, error) {
 	m := &Model{busy: busy, costs: costs, directory: directory}
 	m.stores = fitRole(busy, func(t Test) (Use, int) { return costs[t].Stores, t.Stores })
@@ -42,25 +42,39 @@ func Fit(busy Test, costs map[Test]Cost, directory bool) (*Model, error) {
 func fitRole(busy Test, measured func(Test) (Use, int)) (t terms) {
 	empty, nodes := measured(busy.empty())
 	resting, _ := measured(busy.resting())
+	plain, _ := measured(busy.plain())
 	working, _ := measured(busy)
+	people := float64(busy.People)
 
 	t.node = empty.times(1 / float64(nodes))
-	t.holding = resting.above(empty).times(1 / float64(busy.People-fewPeople))
-	t.acting = working.above(resting).times(1 / busy.activity())
+	t.holding = resting.above(empty).times(1 / (people - fewPeople))
+	first := plain.above(resting).times(1 / people) // what a person's actions add to resting nodes
+	further := first                                // and to busy ones
+	if busy.Pace > 1 {
+		further = working.above(plain).times(1 / (busy.activity() - people))
+	}
+	t.acting = Use{
+		cpu: further[cpu], written: further[written], fromNodes: further[fromNodes],
+		toClients: first[toClients], fromClients: first[fromClients], // at a higher pace, clients would be spared some changes
+	}
+	if further[cpu] < first[cpu] {
+		// A busy node saves its wake-ups for pings and heartbeats as it does for actions.
+		t.holding[cpu] *= further[cpu] / first[cpu]
+	}
 
-	// The memory that work adds is in the buffers of the store and the links, which do not grow with the people.
-	t.node[memory] += working.above(resting)[memory] / float64(nodes)
-	t.acting[memory] = 0
-	// Only phones in the background make the number of connections differ, and that by chance.
-	t.acting[connections] = 0
+	// What people do not explain of the busy test is the nodes' own: their timers, and the buffers of the store and the links.
+	unexplained := working.above(t.holding.times(people).plus(t.acting.times(busy.activity()))).times(1 / float64(nodes))
+	for _, r := range []resource{cpu, memory, written, fromNodes} {
+		t.node[r] = max(t.node[r], unexplained[r])
+	}
 
 	if busy.Gateways > 0 {
 		wider, moreNodes := measured(busy.wider())
-		further := wider.above(working.plus(t.node.times(float64(moreNodes - nodes)))).times(1 / float64(moreGateways-busy.Gateways))
+		added := wider.above(working.plus(t.node.times(float64(moreNodes - nodes)))).times(1 / float64(moreGateways-busy.Gateways))
 		t.gateway = Use{
-			cpu:       further[cpu] / busy.activity(),
-			fromNodes: further[fromNodes] / busy.activity(),
-			memory:    further[memory] / float64(busy.People),
+			cpu:       added[cpu] / busy.activity(),
+			fromNodes: added[fromNodes] / busy.activity(),
+			memory:    added[memory] / people,
 		}
 	}
 

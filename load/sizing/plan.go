@@ -45,11 +45,14 @@ type plan struct {
 	stores, gateways machines // in each cluster; without gateways the storing nodes have both roles
 }
 
-// compare puts the plan with fewer CPUs first, and then that with fewer machines.
-func (p plan) compare(other plan) int {
-	cpus := func(p plan) int { return p.stores.count*p.stores.cpus + p.gateways.count*p.gateways.cpus }
-	count := func(p plan) int { return p.stores.count + p.gateways.count }
-	return cmp.Or(cmp.Compare(cpus(p), cpus(other)), cmp.Compare(count(p), count(other)))
+// machinePrice is what a further machine is taken to cost, in CPUs. Many small nodes would also be less busy than the measured ones.
+const machinePrice = 2
+
+// compare puts the cheaper plan first.
+func (p plan) compare(other plan) int { return cmp.Compare(p.price(), other.price()) }
+
+func (p plan) price() int {
+	return p.stores.count*(p.stores.cpus+machinePrice) + p.gateways.count*(p.gateways.cpus+machinePrice)
 }
 
 // planFor returns the machines of equal clusters, and whether clusters of that shape can carry the people.

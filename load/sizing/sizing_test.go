@@ -99,6 +99,17 @@ func TestPredictionForOneShape(t *testing.T) {
 	wantRows(t, m.Verdict(whole, Cost{Stores: costOf(whole).Stores.times(1.25)}), "off by -20 % and -20 %")
 }
 
+// Here the first actions cost 20 µs for a person and further ones 10, so holding a person in a busy node costs half of 8 µs too.
+func TestABusyNodeIsCheaperForAllItsWork(t *testing.T) {
+	busy := Test{Shape{Stores: 1}, 10_050, 5}
+	use := func(cpus float64, people int) Cost { return Cost{Stores: Use{cpu: cpus, memory: float64(people)}} }
+	m, err := Fit(busy, map[Test]Cost{
+		busy.empty(): use(0.01, 50), busy.resting(): use(0.09, 10_050), busy.plain(): use(0.291, 10_050), busy: use(0.693, 10_050),
+	}, false)
+	testkit.Must(t, err)
+	wantRows(t, m.Tables([]int{100_000}), "| a node | 150 ms,", "does nothing | 4.0 µs,", "| what a person does | 10.0 µs,", "| 100,000 | 1.6 CPUs,")
+}
+
 func TestDisturbedTestsGiveNoModel(t *testing.T) {
 	busy, costs := Test{Split, 10_000, 5}, map[Test]Cost{}
 	for _, test := range Tests(busy) {

@@ -46,7 +46,11 @@ func (m *Model) byRole(c Cost, format func(Use) string) []string {
 }
 
 func (m *Model) writeTests(b *strings.Builder) {
-	table(b, "**Measured**, for all nodes of a role together.", append([]string{"nodes", "people", "they act"}, m.roles()...)...)
+	nodes := "nodes"
+	if m.busy.Gateways > 0 {
+		nodes = "storing nodes + gateways"
+	}
+	table(b, "**Measured**, for all nodes of a role together.", append([]string{nodes, "people", "they act"}, m.roles()...)...)
 	for _, t := range Tests(m.busy) {
 		pace := fmt.Sprintf("%g times as often", t.Pace)
 		switch t.Pace {
@@ -134,8 +138,8 @@ func (m *Model) writeReach(b *strings.Builder, people []int) {
 func (m *Model) Verdict(t Test, measured Cost) string {
 	is, predicted := measured.total(), m.cost(t.Shape, float64(t.People)).total()
 	off := func(r resource) float64 { return 100 * (predicted[r]/is[r] - 1) }
-	return fmt.Sprintf("**Checked**: %s people on %s nodes have used %s. The model has predicted %s, which is off by %+.0f %% and %+.0f %%.\n",
-		grouped(t.People), t.Shape, inUse(is), inUse(predicted), off(cpu), off(memory))
+	return fmt.Sprintf("**Checked**: %s people have used %s. The model has predicted %s, which is off by %+.0f %% and %+.0f %%.\n",
+		grouped(t.People), inUse(is), inUse(predicted), off(cpu), off(memory))
 }
 
 func inUse(u Use) string { return fmt.Sprintf("%s CPUs, %s", figure(u[cpu]), size(u[memory])) }

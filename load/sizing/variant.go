@@ -119,9 +119,12 @@ const (
 	moreGateways = 3
 )
 
-// Tests returns the tests from which a model is fitted. The last of them is only for a shape with gateways.
+// Tests returns the tests from which a model is fitted.
 func Tests(busy Test) []Test {
-	tests := []Test{busy.empty(), busy.resting(), busy}
+	tests := []Test{busy.empty(), busy.resting(), busy.plain()}
+	if busy.Pace > 1 {
+		tests = append(tests, busy)
+	}
 	if busy.Gateways > 0 {
 		tests = append(tests, busy.wider())
 	}
@@ -130,4 +133,5 @@ func Tests(busy Test) []Test {
 
 func (t Test) empty() Test   { return Test{t.Shape, fewPeople, 0} }
 func (t Test) resting() Test { return Test{t.Shape, t.People, 0} }
+func (t Test) plain() Test   { return Test{t.Shape, t.People, 1} }
 func (t Test) wider() Test   { return Test{Shape{t.Stores, moreGateways}, t.People, t.Pace} }

@@ -45,7 +45,7 @@ var mistakes = []struct {
 	{"outage", "nothing is marked as stale", edit{"self.on_connected(False)", "pass"}, ruleStale},
 	{"offline-changes", "changes without a connection are lost", edit{`self.hello["watchList"] = users`, `self.hello["watchList"] = self.hello["watchList"] or users`}, ruleChanges},
 	{"back-off", "no back-off", noBackOff, ruleReconnect},
-	{"dead-address", "no limit for connecting", edit{"open_timeout=3", "open_timeout=None"}, ruleReconnect},
+	{"dead-address", "no limit for connecting", edit{"open_timeout=3, close", "open_timeout=None, close"}, ruleReconnect},
 	{"hang", "no pings", edit{"ping_interval=5", "ping_interval=None"}, rulePings},
 	{"kill", "only the first address", edit{"for s in servers)", "for s in servers[:1])"}, ruleReconnect},
 	{"drain", "a shutdown is taken as final", edit{"(1000, 4403, 4409)", "(1000, 4403, 4409, 4503)"}, ruleReconnect},

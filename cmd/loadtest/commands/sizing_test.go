@@ -29,6 +29,7 @@ func TestSizingFromKeptReports(t *testing.T) {
 	}
 	keep(50, 0, 0.01, office.Source)
 	keep(500, 0, 0.019, office.Source)
+	keep(500, 1, 0.024, office.Source)
 	keep(500, 4, 0.039, office.Source)
 	keep(2000, 1, 0.05, office.Source)
 	command := sizingFlags{Scenario: "office", People: []int{2000}, Users: 500, Nodes: 1, Check: true, Runs: 1, Reports: dir}
