@@ -40,14 +40,13 @@ func Fit(busy Test, costs map[Test]Cost, directory bool) (*Model, error) {
 
 // fitRole takes each term from the difference between two tests. measured returns a role's use and its number of nodes.
 func fitRole(busy Test, measured func(Test) (Use, int)) (t terms) {
-	empty, nodes := measured(busy.empty())
+	few, nodes := measured(busy.few())
 	resting, _ := measured(busy.resting())
 	plain, _ := measured(busy.plain())
 	working, _ := measured(busy)
 	people := float64(busy.People)
 
-	t.node = empty.times(1 / float64(nodes))
-	t.holding = resting.above(empty).times(1 / (people - fewPeople))
+	t.holding = resting.above(few).times(1 / float64(busy.People-busy.few().People))
 	first := plain.above(resting).times(1 / people) // what a person's actions add to resting nodes
 	further := first                                // and to busy ones
 	if busy.Pace > 1 {
@@ -65,7 +64,7 @@ func fitRole(busy Test, measured func(Test) (Use, int)) (t terms) {
 	// What people do not explain of the busy test is the nodes' own: their timers, and the buffers of the store and the links.
 	unexplained := working.above(t.holding.times(people).plus(t.acting.times(busy.activity()))).times(1 / float64(nodes))
 	for _, r := range []resource{cpu, memory, written, fromNodes} {
-		t.node[r] = max(t.node[r], unexplained[r])
+		t.node[r] = unexplained[r]
 	}
 
 	if busy.Gateways > 0 {
@@ -77,11 +76,6 @@ func fitRole(busy Test, measured func(Test) (Use, int)) (t terms) {
 			memory:    added[memory] / people,
 		}
 	}
-
-	// Without people, the load tester's only traffic is the nodes' metrics.
-	t.node[toClients] = 0
-	t.node[fromClients] = 0
-	t.node[connections] = 0
 	return t
 }
 

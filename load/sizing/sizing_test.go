@@ -11,7 +11,7 @@ import (
 
 // costOf returns the cost of a test in a cluster whose terms are round numbers.
 func costOf(t Test) Cost {
-	people, acting, further := float64(t.People-fewPeople), t.activity(), float64(max(t.Gateways-1, 0))
+	people, acting, further := float64(t.People), t.activity(), float64(max(t.Gateways-1, 0))
 	buffers := min(t.Pace, 1) * 40 * mib
 	stores := Use{
 		cpu:       float64(t.Stores)*0.01 + people*1e-6 + acting*(6e-6+further*0.5e-6),
@@ -55,7 +55,7 @@ func wantRows(t *testing.T, text string, rows ...string) {
 
 func TestMachinesOfBothRoles(t *testing.T) {
 	wantRows(t, fitted(t, Split, false).Tables([]int{10_000, 600_000, 10_000_000}),
-		"| 3+1 | 10,000 | 5 times as often | 0.34 CPUs, 378 MiB | 0.31 CPUs, 342 MiB |",
+		"| 3+1 | 10,000 | 5 times as often | 0.34 CPUs, 378 MiB | 0.31 CPUs, 343 MiB |",
 		"| a node | 10 ms, 100 MiB | 20 ms, 50 MiB |",
 		"| a person who does nothing | 1.0 µs, 8.0 KiB | 4.0 µs, 30.0 KiB |",
 		"| what a person does | 6.0 µs, 0.0 KiB | 5.0 µs, 0.0 KiB |",
@@ -101,13 +101,13 @@ func TestPredictionForOneShape(t *testing.T) {
 
 // Here the first actions cost 20 µs for a person and further ones 10, so holding a person in a busy node costs half of 8 µs too.
 func TestABusyNodeIsCheaperForAllItsWork(t *testing.T) {
-	busy := Test{Shape{Stores: 1}, 10_050, 5}
+	busy := Test{Shape{Stores: 1}, 10_000, 5}
 	use := func(cpus float64, people int) Cost { return Cost{Stores: Use{cpu: cpus, memory: float64(people)}} }
 	m, err := Fit(busy, map[Test]Cost{
-		busy.empty(): use(0.01, 50), busy.resting(): use(0.09, 10_050), busy.plain(): use(0.291, 10_050), busy: use(0.693, 10_050),
+		busy.few(): use(0.04, 2500), busy.resting(): use(0.1, 10_000), busy.plain(): use(0.3, 10_000), busy: use(0.7, 10_000),
 	}, false)
 	testkit.Must(t, err)
-	wantRows(t, m.Tables([]int{100_000}), "| a node | 150 ms,", "does nothing | 4.0 µs,", "| what a person does | 10.0 µs,", "| 100,000 | 1.6 CPUs,")
+	wantRows(t, m.Tables([]int{100_000}), "| a node | 160 ms,", "does nothing | 4.0 µs,", "| what a person does | 10.0 µs,", "| 100,000 | 1.6 CPUs,")
 }
 
 func TestDisturbedTestsGiveNoModel(t *testing.T) {

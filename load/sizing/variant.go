@@ -41,8 +41,8 @@ func (t Test) Name() string {
 func (t Test) activity() float64 { return float64(t.People) * t.Pace }
 
 const (
-	// The warm-up lets the logins' garbage go, and the rest of the load is two heartbeats.
-	warmup   = 15 * time.Second
+	// In the warm-up, quiet devices get the last states of the logins.
+	warmup   = scenario.Heartbeat + 5*time.Second
 	measured = 2 * scenario.Heartbeat
 
 	// People log in at loginRate a second, or as fast as the machine handles loginsAtOnce.
@@ -111,17 +111,15 @@ func (t Test) isPlayable(s scenario.Scenario) bool {
 }
 
 const (
-	// fewPeople is the size of the test that gives the cost of a node.
-	fewPeople = 50
 	// LeastPeople is the size below which the cost of people cannot be told from that of the nodes.
-	LeastPeople = 10 * fewPeople
+	LeastPeople = 500
 	// moreGateways is the number of gateways in the test that gives the cost of a further one.
 	moreGateways = 3
 )
 
 // Tests returns the tests from which a model is fitted.
 func Tests(busy Test) []Test {
-	tests := []Test{busy.empty(), busy.resting(), busy.plain()}
+	tests := []Test{busy.few(), busy.resting(), busy.plain()}
 	if busy.Pace > 1 {
 		tests = append(tests, busy)
 	}
@@ -131,7 +129,9 @@ func Tests(busy Test) []Test {
 	return tests
 }
 
-func (t Test) empty() Test   { return Test{t.Shape, fewPeople, 0} }
+// few is not empty, because a node's first people start timers and fill buffers that all further ones share.
+func (t Test) few() Test { return Test{t.Shape, t.People / 4, 0} }
+
 func (t Test) resting() Test { return Test{t.Shape, t.People, 0} }
 func (t Test) plain() Test   { return Test{t.Shape, t.People, 1} }
 func (t Test) wider() Test   { return Test{Shape{t.Stores, moreGateways}, t.People, t.Pace} }

@@ -27,7 +27,7 @@ func TestSizingFromKeptReports(t *testing.T) {
 		test := sizing.Test{Shape: sizing.Shape{Stores: 1}, People: people, Pace: pace}
 		testkit.Must(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("office-%s.1.json", test.Name())), b.Bytes(), 0o600))
 	}
-	keep(50, 0, 0.01, office.Source)
+	keep(125, 0, 0.0115, office.Source)
 	keep(500, 0, 0.019, office.Source)
 	keep(500, 1, 0.024, office.Source)
 	keep(500, 4, 0.039, office.Source)
