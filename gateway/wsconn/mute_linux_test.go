@@ -22,12 +22,14 @@ func eachMuted(t *testing.T, test func(t *testing.T, s *server, p *peer, c *Conn
 			p, c := dial(t, s)
 			p.send(masked(0x81, "first"))
 			within(t, read, "the first message")
-			testkit.Eventually(t, "the worker has left the connection", func() bool {
+			// A turn may have read that message before the kernel has reported it. The report then ends an early mute.
+			testkit.Eventually(t, "the connection stays muted", func() bool {
+				c.Mute(0, len(ack))
+				<-time.After(50 * time.Millisecond)
 				c.mu.Lock()
 				defer c.mu.Unlock()
-				return !c.busy
+				return c.muted && !c.busy
 			})
-			c.Mute(0, len(ack))
 			test(t, s, p, c, read)
 		})
 	}
