@@ -83,7 +83,7 @@ figures: ## measure a node built from the tree and rewrite the table of docs/per
 	@tools/figures
 
 .PHONY: sizing
-sizing: ## measure the scenario office, and rewrite the tables of docs/sizing.md; 25 minutes
+sizing: ## measure the scenario office, and rewrite the tables of docs/sizing.md; half an hour
 	go build -o bin/ ./cmd/loadtest
 	bin/loadtest sizing --into docs/sizing.md
 
