@@ -194,6 +194,10 @@ func untold(entries map[shownAs]shown, sights []sight, policies map[presence.Ver
 			continue
 		}
 		done[k] = true
+		if policies[s.version-1] && lastTold(entries, k) == s.state {
+			// The change was being stored when the policy came, so its owner has offered it above the policy's version.
+			continue
+		}
 		if told, ok := entries[k]; !ok {
 			out = append(out, fmt.Sprintf("the feed has not told version %s of user %d, %s, seen at %s by %d watchers; it has told %v",
 				s.version, s.user, s.state, s.at.Format("15:04:05.000"), witnesses(sights, k), toldAround(entries, k)))
@@ -202,6 +206,17 @@ func untold(entries map[shownAs]shown, sights []sight, policies map[presence.Ver
 		}
 	}
 	return out
+}
+
+// lastTold returns the newest state that the feed has of a user up to a version.
+func lastTold(entries map[shownAs]shown, k shownAs) (state shown) {
+	var newest presence.Version
+	for other, told := range entries {
+		if other.user == k.user && other.version <= k.version && other.version > newest {
+			newest, state = other.version, told
+		}
+	}
+	return state
 }
 
 // witnesses returns how often a version was seen. One that a gateway has raised is seen by one watcher only.

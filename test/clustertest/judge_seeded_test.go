@@ -190,3 +190,10 @@ func TestUnansweredWritesAreFound(t *testing.T) {
 	again[givenUp+"no answer"] = 2
 	expect(t, unanswered(again, 1), "2 publishes were given up after a minute: no answer", "1 writes of once-writers")
 }
+
+func TestAChangeAboveAPolicysVersionMustStillBeInTheFeed(t *testing.T) {
+	policies, seen := map[presence.Version]bool{9: true}, []sight{{user: 2, version: 10, state: onPhone}}
+	expect(t, untold(map[shownAs]shown{{2, 5}: calm, {2, 8}: onPhone}, seen, policies))
+	expect(t, untold(map[shownAs]shown{{2, 5}: onPhone, {2, 8}: calm}, seen, policies), "of user 2")
+	expect(t, untold(map[shownAs]shown{{2, 8}: onPhone}, seen, nil), "of user 2")
+}
