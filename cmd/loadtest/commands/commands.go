@@ -26,7 +26,7 @@ type commands struct {
 	Table   Table       `cmd:"" help:"Print the medians of tests as a Markdown table." example:"table a.json b.json"`
 	Figures Figures     `cmd:"" help:"Measure the table of docs/performance.md on this machine. Takes 12 minutes." example:"figures --runs 3"`
 	Growth  Growth      `cmd:"" help:"Plot CPU time and memory against the number of connections and of stored users." example:"growth"`
-	Sizing  sizingFlags `cmd:"" help:"List the machines that a scenario needs for a number of people. Takes 25 minutes on an idle machine." example:"sizing product --people 600000"`
+	Sizing  sizingFlags `cmd:"" help:"List the machines that a scenario needs for a number of people. Takes half an hour on an idle machine." example:"sizing product --people 600000"`
 	Issuer  Issuer      `cmd:"" help:"Run a token issuer for the nodes of a cluster under test." example:"issuer --listen 127.0.0.1:9000"`
 
 	Floor Floor       `cmd:"" hidden:"" help:"Run the minimal fan-out server that --floor starts."`
