@@ -5,6 +5,7 @@ import (
 	"time"
 
 	. "rollcall/actors/actortest"
+	"rollcall/actors/online"
 	"rollcall/actors/write"
 	"rollcall/messages"
 	"rollcall/presence"
@@ -103,6 +104,26 @@ func TestAnOwnerTellsNoDevicesToAnotherTenant(t *testing.T) {
 		at.MustPublish(Alice, at.Busy())
 		if got := readDevices(t, at, stranger, Alice)[0]; got.State.Availability != presence.Busy || got.Devices != nil {
 			t.Errorf("got %+v", got)
+		}
+	})
+}
+
+// The publish comes so late that its device may have left, and the owner's question about it gets no answer.
+func TestADeviceThatIsHeldBackIsKnownButNotConnected(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(2)
+		u := n.UserOn("n2", "late")
+		d := nodes[0].Connect(u, "desk")
+		Wait(time.Second)
+		late := online.AnswerTime + 100*time.Millisecond
+		loseInquiries(n, "n1")
+		n.Delay("n2", late)
+		d.Session(presence.Desktop, presence.Busy, presence.ActBusy)
+		Wait(late + 100*time.Millisecond)
+
+		got := readDevices(t, nodes[1], u, u)[0]
+		if got.State.Availability != presence.Offline || len(got.Devices.Kinds) != 1 || got.Devices.Kinds[0].Connected {
+			t.Errorf("the user is %v, and has %+v", got.State.Availability, got.Devices)
 		}
 	})
 }
