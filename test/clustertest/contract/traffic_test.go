@@ -204,6 +204,8 @@ func tenantRoutes(c *client) {
 	c.call(200, "app", "PUT "+policy, `{"org":"contoso","federation":"allowList","tenants":[],"privacyMode":false,"lastSeen":true,
 		"idleAfter":"PT5M","awayAfter":"PT10M","grace":"PT15S","changeInterval":"PT1S","history":"P1D","background":"PT8H","quotas":{"endpoints":19}}`,
 		"If-Match", `"`+version+`"`)
+	// The opt-in of an earlier story has hidden her changes so far.
+	c.call(200, "app", "POST /v1/publish", `{"user":"`+alice+`","source":"note","note":"Back"}`)
 	testkit.Eventually(c.t, "the feed has a change", func() bool {
 		return c.call(200, "app", "GET /v1/changes?after=start&follow=false&user="+alice, "")["item"] != nil
 	})
