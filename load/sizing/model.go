@@ -60,6 +60,10 @@ func fitRole(busy Test, measured func(Test) (Use, int)) (t terms) {
 		// A busy node saves its wake-ups for pings and heartbeats as it does for actions.
 		t.holding[cpu] *= further[cpu] / first[cpu]
 	}
+	if working[memory] > resting[memory] {
+		// A busy node gives its garbage collector more headroom, which is a share of all that it holds.
+		t.holding[memory] *= working[memory] / resting[memory]
+	}
 
 	// What people do not explain of the busy test is the nodes' own: their timers, and the buffers of the store and the links.
 	unexplained := working.above(t.holding.times(people).plus(t.acting.times(busy.activity()))).times(1 / float64(nodes))

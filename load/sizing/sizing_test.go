@@ -12,16 +12,16 @@ import (
 // costOf returns the cost of a test in a cluster whose terms are round numbers.
 func costOf(t Test) Cost {
 	people, acting, further := float64(t.People), t.activity(), float64(max(t.Gateways-1, 0))
-	buffers := min(t.Pace, 1) * 40 * mib
+	headroom := 0.8 + 0.2*min(t.Pace, 1) // resting nodes take less memory, also for each person
 	stores := Use{
 		cpu:       float64(t.Stores)*0.01 + people*1e-6 + acting*(6e-6+further*0.5e-6),
-		memory:    float64(t.Stores)*(60*mib+buffers) + people*8*1024,
+		memory:    headroom * (float64(t.Stores)*100*mib + people*8*1024),
 		written:   acting * 20,
 		fromNodes: acting * 10,
 	}
 	gateways := Use{
 		cpu:         float64(t.Gateways)*0.02 + people*4e-6 + acting*(5e-6+further*1e-6),
-		memory:      float64(t.Gateways)*50*mib + people*30*1024 + further*float64(t.People)*1024,
+		memory:      headroom * (float64(t.Gateways)*50*mib + people*30*1024 + further*people*1024),
 		fromNodes:   acting * 2 * (1 + further),
 		toClients:   9999 + people*4 + acting*36,
 		fromClients: people * 3,
