@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sort"
 	"strings"
 
 	"rollcall/cmd/serve"
@@ -90,10 +91,9 @@ type sizer struct {
 
 func (z *sizer) size(ctx context.Context) error {
 	whole := sizing.Test{Shape: z.shape, People: slices.Max(z.People), Pace: 1}
-	if z.Check {
-		if err := z.fits(whole); err != nil {
-			return fmt.Errorf("--check: %w", err)
-		}
+	if z.Check && !z.fits(whole) {
+		most := z.largest(whole.People, func(people int) sizing.Test { return sizing.Test{Shape: z.shape, People: people, Pace: 1} })
+		return fmt.Errorf("--check: this machine cannot hold %d people of the scenario: use --people %d at most", whole.People, most.People)
 	}
 	busy, err := z.chooseBusy(ctx, whole.People)
 	if err != nil {
@@ -142,24 +142,26 @@ func (z *sizer) chooseBusy(ctx context.Context, wanted int) (sizing.Test, error)
 		return trial, err
 	}
 	factor := busyShare * float64(runtime.NumCPU()) / (o.Values["server.cpu"] + o.Values["tester.cpu"])
-	people := min(float64(trial.People)*factor, float64(wanted))
-	for ; people > sizing.LeastPeople; people *= 0.9 {
-		if t := busy(int(people) / 100 * 100); z.fits(t) == nil {
-			return t, nil
-		}
-	}
-	return busy(sizing.LeastPeople), nil
+	return z.largest(int(min(float64(trial.People)*factor, float64(wanted))), busy), nil
 }
 
-// fits returns an error if this machine cannot hold a test.
-func (z *sizer) fits(t sizing.Test) error {
+// largest returns the test with the most people, in whole hundreds up to a limit, that this machine holds. If it holds none, that
+// is the smallest test.
+func (z *sizer) largest(limit int, test func(people int) sizing.Test) sizing.Test {
+	const step = 100
+	steps := sort.Search((limit-sizing.LeastPeople)/step, func(i int) bool { return !z.fits(test(sizing.LeastPeople + (i+1)*step)) })
+	return test(sizing.LeastPeople + steps*step)
+}
+
+// fits reports whether this machine holds a test.
+func (z *sizer) fits(t sizing.Test) bool {
 	s := *z.scenario
 	t.Apply(&s)
-	if err := s.Check(); err != nil {
-		return err
+	if s.Check() != nil {
+		return false
 	}
 	_, err := (&Options{}).people(&s)
-	return err
+	return err == nil
 }
 
 // measure returns the median cost of each test. It interleaves them, so that a slow minute affects them all alike.

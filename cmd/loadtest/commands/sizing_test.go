@@ -52,11 +52,27 @@ func TestSizingNamesMistakes(t *testing.T) {
 		"--users 100":                          "--users 100",
 		"--nodes 10":                           "--nodes 10",
 		"chaos":                                "leave out faults",
-		"--people 9000000 --check --users 500": "--check: this machine cannot hold",
+		"--people 9000000 --check --users 500": "cannot hold 9000000 people of the scenario: use --people",
 	} {
 		if out, err := loadtest(t, append([]string{"sizing"}, strings.Fields(args)...)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q\n%s", args, err, want, out)
 		}
+	}
+}
+
+func TestSizingFindsTheLargestTestThatFits(t *testing.T) {
+	idle, err := scenario.Load("idle")
+	testkit.Must(t, err)
+	z := &sizer{scenario: idle}
+	with := func(people int) sizing.Test {
+		return sizing.Test{Shape: sizing.Shape{Stores: 1}, People: people, Pace: 1}
+	}
+	if got := z.largest(1250, with); got != with(1200) {
+		t.Errorf("of 1,250 people, %d are played", got.People)
+	}
+	tooMany := func(people int) sizing.Test { return with(people + people/1000*100_000_000) }
+	if got := z.largest(5000, tooMany); got != with(900) {
+		t.Errorf("if 1,000 people do not fit, %d are played", got.People)
 	}
 }
 
