@@ -251,6 +251,25 @@ func TestShowsNewestNeedsTheLastAnswerAndTheState(t *testing.T) {
 	}
 }
 
+func TestOnlyAStateThatAWatcherHasGotCanBeContradicted(t *testing.T) {
+	t.Parallel()
+	l := NewLedger(1, t0)
+	away, busy := StateOf("Away", "Away"), StateOf("Busy", "Busy")
+	contradicts := func(version uint64, s State) bool {
+		truth := l.Truth(0)
+		return truth.Contradicts(version, s)
+	}
+	l.Begin(0, due(0, scenario.Busy))
+	l.Answered(0, 20)
+	if contradicts(20, away) {
+		t.Error("another source may have decided the state of an answer")
+	}
+	l.Observe(0, 20, busy)
+	if !contradicts(20, away) || contradicts(20, busy) || contradicts(21, away) {
+		t.Error("only another state under the watcher's version is wrong")
+	}
+}
+
 func TestOnlyAnsweredPublishesAreOwedAfterTheLoad(t *testing.T) {
 	t.Parallel()
 	l := NewLedger(1, t0)

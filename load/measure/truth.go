@@ -132,6 +132,7 @@ type Truth struct {
 	Enough  uint64 // so is one with this version that shows Newest
 	Version uint64 // the highest that an answer or a watcher has had
 	Newest  State  // the state of Version
+	Seen    bool   // a watcher has confirmed Newest
 
 	Expected State // what follows from the scenario, unless the user fades
 	Known    bool  // false if Expected is in doubt
@@ -150,6 +151,7 @@ func (l *Ledger) Truth(user int32) Truth {
 	t.Enough = t.Needed
 	if u.visible.version >= u.newest {
 		t.Newest, t.Enough = u.visible.state, min(u.answered(), u.required())
+		t.Seen = u.visible.seen == u.newest && u.newest > 0
 	}
 	return t
 }
@@ -159,4 +161,9 @@ func (l *Ledger) Truth(user int32) Truth {
 // current one, both under raised versions.
 func (t *Truth) Behind(version uint64, shown State) bool {
 	return version < t.Needed && (version < t.Enough || shown != t.Newest)
+}
+
+// Contradicts reports whether a watcher has received another state under the same version.
+func (t *Truth) Contradicts(version uint64, shown State) bool {
+	return t.Seen && version == t.Version && shown != t.Newest
 }

@@ -53,6 +53,7 @@ var stateNames = sync.OnceValue(func() (names [presence.Offline + 1][]string) {
 type visibleState struct {
 	version uint64 // the highest version whose state is known
 	differs uint64 // the highest version that may show a different state
+	seen    uint64 // the highest version that a watcher has received with that state; an answer has only a version
 	state   State
 }
 
@@ -75,6 +76,9 @@ func (l *Ledger) Observe(user int32, version uint64, s State) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.visible.observe(version, s)
+	if version == u.visible.version {
+		u.visible.seen = version
+	}
 }
 
 // required returns the lowest version of the user that a watcher needs to be up to date. It is below the newest if the later
@@ -84,6 +88,19 @@ func (u *publisher) required() uint64 {
 		return u.newest
 	}
 	return min(u.visible.differs+1, u.newest)
+}
+
+// AnsweredBetween returns the versions of the user's recent publishes that lie strictly between two others.
+func (l *Ledger) AnsweredBetween(user int32, low, high uint64) (versions []uint64) {
+	u := &l.users[user]
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, p := range u.answeredRing {
+		if p.version > low && p.version < high {
+			versions = append(versions, p.version)
+		}
+	}
+	return versions
 }
 
 // StoredBefore returns, by user, the highest answered version whose publish was due before t.

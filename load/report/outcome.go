@@ -76,7 +76,7 @@ type Member struct {
 	Problem   string  `json:"problem,omitempty"` // why they were not
 	Sockets   float64 `json:"sockets"`
 	CPU       float64 `json:"cpu"`
-	Memory    float64 `json:"memory"`
+	Memory    float64 `json:"memory,omitzero"`
 	Watched   float64 `json:"watched"`   // users whose changes it gets as a gateway
 	Messages  float64 `json:"messages"`  // from other nodes
 	PeerBytes float64 `json:"peerBytes"` // from other nodes
@@ -184,7 +184,7 @@ func Sum(moments []Moment) (Moment, error) {
 // Server holds the nodes' metrics in one interval.
 type Server struct {
 	CPU        float64 `json:"cpu"` // number of CPUs in use
-	Memory     float64 `json:"memory"`
+	Memory     float64 `json:"memory,omitzero"`
 	Heap       float64 `json:"heap,omitempty"`
 	Private    float64 `json:"private,omitempty"` // memory excluding mapped files
 	Goroutines float64 `json:"goroutines,omitempty"`

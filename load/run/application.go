@@ -15,7 +15,6 @@ import (
 	"rollcall/load/identity"
 	"rollcall/load/measure"
 	"rollcall/load/scenario"
-	"rollcall/presence"
 )
 
 // application plays the section backend of a scenario with the Go SDK. A nil application does nothing.
@@ -38,6 +37,8 @@ type customer struct {
 	from, to int32
 	apis     []*sdk.API // each begins at the target with its index
 }
+
+func (c *customer) has(user int32) bool { return user >= c.from && user < c.to }
 
 type pendingRequest struct {
 	pending
@@ -231,81 +232,4 @@ func (a *application) endCalls() {
 		}
 	}
 	a.run.await(func() bool { return len(a.unanswered()) == 0 })
-}
-
-// read reads q's user and the following ones. Each must have every change that was answered before.
-func (a *application) read(api *sdk.API, c *customer, q *pendingRequest) error {
-	r := a.run
-	n := min(int32(r.cfg.Scenario.Backend.Users), c.to-c.from)
-	users, names := make([]int32, n), make([]string, n)
-	before, devices := make(truths, n), make([][]standing, n)
-	for i := range n {
-		users[i] = c.from + (q.user-c.from+i)%(c.to-c.from)
-		names[i] = r.cfg.Identity.Users()[users[i]].MRI
-		before[i] = r.ledger.Truth(users[i])
-		if q.action == scenario.ReadDevices {
-			devices[i] = r.standings(users[i])
-		}
-	}
-	items, err := readItems(r.ctx, api, names, q.action == scenario.ReadDevices)
-	for i := range items {
-		switch it := &items[i]; {
-		case before[i].Behind(uint64(it.Version), stateOf(&it.Presence)):
-			r.recorder.Deny(measure.WrongReads, "read_outdated")
-		case q.action == scenario.ReadDevices && !showsDevices(it, devices[i], r.standings(users[i])):
-			r.recorder.Deny(measure.WrongReads, "read_wrong_devices")
-		}
-	}
-	return err
-}
-
-func readItems(ctx context.Context, api *sdk.API, users []string, devices bool) (items []sdk.DevicePresence, err error) {
-	if devices {
-		return api.ReadDevices(ctx, users...)
-	}
-	plain, err := api.Read(ctx, users...)
-	for i := range plain {
-		items = append(items, sdk.DevicePresence{Presence: plain[i]})
-	}
-	return items, err
-}
-
-func stateOf(p *sdk.Presence) shownState {
-	return shownState{Availability: p.Availability, Activity: p.Activity}
-}
-
-// standing is what a read must show of a device that is not changing.
-type standing struct {
-	kind      presence.Device
-	connected bool   // otherwise it is in the background
-	since     moment // its last welcome
-}
-
-// standings returns those of the user's devices that are in the background, or have a state and have been connected for a while.
-func (r *Run) standings(user int32) (all []standing) {
-	from, to := r.cfg.People.Of(user)
-	for d := from; d < to; d++ {
-		c := &r.clients[d]
-		c.mu.Lock()
-		_, isSocket := c.transport.(*socketTransport)
-		settled := isSocket && c.stage == ready && c.slow == prompt && c.inUse() && c.since(c.welcomedAt, time.Now()) > calm
-		if settled && (c.publishes() || c.phone != nil) || c.phone != nil && c.phone.state == background {
-			all = append(all, standing{kinds[c.device().Kind], settled, c.welcomedAt})
-		}
-		c.mu.Unlock()
-	}
-	return all
-}
-
-// showsDevices reports whether an item has each device that was the same before the read and after it.
-func showsDevices(it *sdk.DevicePresence, before, after []standing) bool {
-	for _, s := range before {
-		shown := slices.ContainsFunc(it.Devices, func(d sdk.DeviceUse) bool {
-			return d.Device == s.kind && d.Connected == s.connected && (s.connected || d.Availability == presence.Away)
-		})
-		if !shown && slices.Contains(after, s) {
-			return false
-		}
-	}
-	return it.DevicesKnown
 }

@@ -46,6 +46,7 @@ type stay struct {
 	room             int
 	typing           bool
 	away             bool      // the phone is in the background, so the member departs at some time
+	gone             bool      // that time is over
 	entered, changed time.Time // when entering, and the last change of any kind, were due
 	excusedUntil     time.Time // a departure before this time is right
 }
@@ -154,5 +155,8 @@ func (m *Member) Excuse(until time.Time) { m.change(func(s *stay) { s.excusedUnt
 
 // SetAway records that the member's phone goes to the background or returns, and excuses a departure until the given time.
 func (m *Member) SetAway(away bool, until time.Time) {
-	m.change(func(s *stay) { s.away, s.excusedUntil = away, until })
+	m.change(func(s *stay) { s.away, s.gone, s.excusedUntil = away, false, until })
 }
+
+// SetGone records that no view may list the member any longer, until its phone returns.
+func (m *Member) SetGone() { m.change(func(s *stay) { s.gone = true }) }

@@ -12,6 +12,7 @@ type Stay struct {
 	Slot    int
 	Room    int
 	Away    bool
+	Gone    bool
 	Typing  bool
 	Changed time.Time
 
@@ -30,7 +31,7 @@ const noViewer = -1
 func (m *Member) Stay(viewer int) *Stay {
 	own, v := m.stay.Load(), &m.view
 	s := &Stay{
-		User: m.User, MRI: m.mri, Slot: m.slot, Room: own.room, Away: own.away, Typing: own.typing, Changed: own.changed,
+		User: m.User, MRI: m.mri, Slot: m.slot, Room: own.room, Away: own.away, Gone: own.gone, Typing: own.typing, Changed: own.changed,
 		Viewer: viewer, LoadedAt: v.since, LostAt: v.lostAt, Total: v.total, Listed: map[int32]shownState{},
 	}
 	for other, r := range v.listed {
@@ -51,7 +52,7 @@ func crowdOf(all []*Stay) (*Crowd, error) {
 	c, seats := &Crowd{}, map[key]*Member{}
 	for _, s := range all {
 		m := &Member{User: s.User, mri: s.MRI}
-		m.stay.Store(&stay{room: s.Room, away: s.Away, typing: s.Typing, changed: s.Changed})
+		m.stay.Store(&stay{room: s.Room, away: s.Away, gone: s.Gone, typing: s.Typing, changed: s.Changed})
 		c.Members = append(c.Members, m)
 		seats[key{s.User, s.Slot}] = m
 	}

@@ -78,6 +78,9 @@ func TestViewsAreJudged(t *testing.T) {
 			s.lose(1, m[1])
 		}, "true 0 []"},
 		"kept away, and another gone": {3, func(s *scene, m []*Member) { s.truths[m[1].User].Known = false; s.lose(1, m[2]) }, "false 1 []"},
+		"in the background, listed":   {3, func(_ *scene, m []*Member) { m[1].SetAway(true, crowdAt(99)) }, "true 0 []"},
+		"long in the background":      {3, func(_ *scene, m []*Member) { m[1].SetAway(true, crowdAt(99)); m[1].SetGone() }, "false 0 []"},
+		"back from the background":    {3, func(_ *scene, m []*Member) { m[1].SetGone(); m[1].SetAway(false, crowdAt(1)) }, "true 0 []"},
 		"back in time":                {3, func(s *scene, _ []*Member) { s.returnWithoutOne(15) }, "true 0 []"},
 		"back too late":               {3, func(s *scene, _ []*Member) { s.returnWithoutOne(17) }, "true 1 []"},
 		"typing is lost":              {3, func(_ *scene, m []*Member) { m[1].SetTyping(true, crowdAt(1)) }, "false 0 []"},

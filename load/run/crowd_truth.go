@@ -58,7 +58,7 @@ func (t roomTruth) flaw(m *Member) (f flaw, wrong bool) {
 	}
 	last := ""
 	for other := range v.listed {
-		if other.stay.Load().room != room && !t.truths.doubtful(other) {
+		if s := other.stay.Load(); s.gone || s.room != room && !t.truths.doubtful(other) {
 			return t.truths.memberFlaw(other, "a row", "the departure"), true
 		}
 		last = max(last, other.mri)

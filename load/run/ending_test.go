@@ -43,9 +43,10 @@ func TestViewsAreCheckedAgainstTheOtherPartsPeople(t *testing.T) {
 		"a missed count":  {func(e, _ *ending) { e.Pages[0].Summary.Pending = 1 }, 3, "has 1 members who are pending in the group Team"},
 		"a missed version": {func(_, e *ending) { e.People[0].Truth.Needed, e.People[0].Version, e.People[0].Newest = 8, 8, away }, 1,
 			"has Busy/InACall (" + versionText(7) + ") for bob, and lacks Away/Away (" + versionText(8) + ")"},
-		"a missed move":   {func(_, e *ending) { e.Stays[0].Room = 1 }, 2, "has a row for bob in the room load:0, and lacks the departure"},
-		"a missed typist": {func(_, e *ending) { e.Stays[0].Typing, e.Stays[0].Typists = true, []int32{1} }, 1, "has no typing for bob"},
-		"no view":         {func(e, _ *ending) { e.Stays[0].LoadedAt = e.Stays[0].LostAt }, 1, "has no view"},
+		"a missed move":      {func(_, e *ending) { e.Stays[0].Room = 1 }, 2, "has a row for bob in the room load:0, and lacks the departure"},
+		"a phone that stays": {func(_, e *ending) { e.Stays[0] = &Stay{User: 1, MRI: "bob", Away: true, Gone: true, Viewer: noViewer} }, 1, "has a row for bob"},
+		"a missed typist":    {func(_, e *ending) { e.Stays[0].Typing, e.Stays[0].Typists = true, []int32{1} }, 1, "has no typing for bob"},
+		"no view":            {func(e, _ *ending) { e.Stays[0].LoadedAt = e.Stays[0].LostAt }, 1, "has no view"},
 		"kept away": {func(_, e *ending) {
 			e.People[0].Expected, e.People[0].Known = away, false
 			e.Stays[0] = &Stay{User: 1, MRI: "bob", Viewer: noViewer}

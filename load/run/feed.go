@@ -10,6 +10,7 @@ import (
 	sdk "rollcall/client"
 	"rollcall/internal/pause"
 	"rollcall/load/measure"
+	"rollcall/presence"
 )
 
 // feed follows the changes of one tenant. It is judged like a device that watches all the tenant's users.
@@ -22,6 +23,13 @@ type feed struct {
 
 	mu   sync.Mutex
 	view []watched // by user, from the tenant's first
+	gaps map[gap]bool
+}
+
+// gap is an answered change that the feed has passed over. It may still come as a late one.
+type gap struct {
+	user    int32
+	version uint64
 }
 
 // feedsAtOnce is the number of feeds that begin at the same time.
@@ -35,7 +43,7 @@ func (a *application) startFeeds(ctx context.Context) error {
 		if !r.cfg.People.Plays(c.from) {
 			continue
 		}
-		f := &feed{run: r, customer: c, api: c.apis[i%len(c.apis)], node: r.cfg.Targets[i%len(c.apis)].URL}
+		f := &feed{run: r, customer: c, api: c.apis[i%len(c.apis)], node: r.cfg.Targets[i%len(c.apis)].URL, gaps: map[gap]bool{}}
 		for u := c.from; u < c.to; u++ {
 			f.view = append(f.view, watched{User: u})
 		}
@@ -103,6 +111,7 @@ func (f *feed) readLines() error {
 		if err != nil {
 			return err
 		}
+		f.noteGaps(&change.Presence)
 		if due := f.take(&change.Presence); !due.IsZero() {
 			r.recorder.Record(measure.Feed, 0, time.Since(due))
 		}
@@ -110,10 +119,24 @@ func (f *feed) readLines() error {
 	return nil
 }
 
+// noteGaps records the changes that a line passes over, and the one that it brings late. It must be called before take.
+func (f *feed) noteGaps(line *sdk.Presence) {
+	user, version := f.run.names.byMRI(line.User), uint64(line.Version)
+	if !f.customer.has(user) {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.gaps, gap{user, version})
+	for _, passed := range f.run.ledger.AnsweredBetween(user, f.view[user-f.customer.from].Version, version) {
+		f.gaps[gap{user, passed}] = true
+	}
+}
+
 // take records a user's presence. If it is a new change that this machine has caused, it returns when that was due.
 func (f *feed) take(p *sdk.Presence) (due time.Time) {
 	r, user := f.run, f.run.names.byMRI(p.User)
-	if user < f.customer.from || user >= f.customer.to {
+	if !f.customer.has(user) {
 		return due // somebody who is only stored
 	}
 	f.mu.Lock()
@@ -135,7 +158,31 @@ func (a *application) eachFeed(do func(viewer, []watched)) {
 	}
 	for _, f := range a.feeds {
 		f.mu.Lock()
-		do(viewer{Device: "The change feed", Tenant: f.customer.id, Node: f.node}, f.view)
+		do(f.viewer(), f.view)
+		f.mu.Unlock()
+	}
+}
+
+func (f *feed) viewer() viewer {
+	return viewer{Device: "The change feed", Tenant: f.customer.id, Node: f.node}
+}
+
+// findLost adds each user of whom a feed lacks the newest change, and each change that one has passed over.
+func (a *application) findLost(l *losses, all truths) {
+	if a == nil {
+		return
+	}
+	for _, f := range a.feeds {
+		f.mu.Lock()
+		for _, w := range f.view {
+			if flaw, wrong := all.watchFlaw(w.User, w.Version, w.State); wrong {
+				l.add(f.viewer(), flaw, 1)
+			}
+		}
+		for g := range f.gaps {
+			since := time.UnixMilli(presence.Version(g.version).Millis())
+			l.add(f.viewer(), flaw{user: g.user, shown: "later changes", expected: "one change", lacks: g.version, since: since}, 1)
+		}
 		f.mu.Unlock()
 	}
 }

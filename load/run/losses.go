@@ -155,6 +155,9 @@ func (c *client) judged() bool { return c.slow == prompt && c.stage != absent }
 
 // lost finds what the given watchers, and all members of rooms and backends, lack at this moment.
 func (r *Run) lost(of watchers) losses {
+	if r.crowd != nil && r.cfg.Scenario.PhonesPublish() {
+		r.eachClient((*client).noteDeparture)
+	}
 	l, all := losses{name: r.nameOf}, r.truths()
 	groups, rooms := newPageTruth(all), r.crowd.Truth(all)
 	r.eachClient(func(c *client) {
@@ -182,13 +185,7 @@ func (r *Run) lost(of watchers) losses {
 	for _, b := range r.backends {
 		b.findLost(&l, all)
 	}
-	r.application.eachFeed(func(v viewer, view []watched) {
-		for _, w := range view {
-			if f, wrong := all.watchFlaw(w.User, w.Version, w.State); wrong {
-				l.add(v, f, 1)
-			}
-		}
-	})
+	r.application.findLost(&l, all)
 	return l
 }
 

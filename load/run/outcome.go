@@ -209,8 +209,10 @@ func (r *Run) server(o *report.Outcome) {
 			o.Values["server.written_per_publish"] = written / n
 		}
 	}
-	o.Values["server.memory"] = max(r.series.peak, nodes.Memory)
-	if nodes.Sockets > 0 {
+	if peak := max(r.series.peak, nodes.Memory); peak > 0 {
+		o.Values["server.memory"] = peak
+	}
+	if nodes.Memory > 0 && nodes.Sockets > 0 {
 		o.Values["server.memory_per_socket"] = nodes.Memory / nodes.Sockets
 	}
 	n := nodes.Deliveries + r.series.virtualDeliveries[1] - r.series.virtualDeliveries[0]

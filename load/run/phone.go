@@ -39,6 +39,7 @@ type phone struct {
 	returning bool   // it has come back, and is not ready yet
 	repeat    bool   // a node has not taken its last full hello
 	leaveAt   moment // when its move to the background was due
+	storedAt  moment // when that move was answered
 	returnAt  moment // when a return was due that waits for the end of that move; 0 if there is none
 }
 
@@ -190,9 +191,24 @@ func (c *client) onFarewell(version uint64) {
 	c.bystanderFrom.Store(0)
 	c.displacedBy = 0
 	p.state = background
+	p.storedAt = c.run.moment(time.Now())
 	c.disconnect(absent)
 	if p.returnAt != 0 {
 		c.comeBack()
+	}
+}
+
+// departureSlack is how long after the grace period a fault may keep somebody in a room.
+const departureSlack = 30 * time.Second
+
+// noteDeparture records that a phone has been in the background for so long that it must have left its rooms.
+func (c *client) noteDeparture() {
+	p := c.phone
+	if p == nil || p.state != background || c.since(p.storedAt, time.Now()) < c.run.cfg.Scenario.Policy.Grace+departureSlack {
+		return
+	}
+	for _, m := range c.members() {
+		m.SetGone()
 	}
 }
 

@@ -319,7 +319,7 @@ func reading(m *report.Moment, metric string) (v float64, ok bool) {
 	}
 	switch metric {
 	case "server.memory":
-		return s.Memory, true
+		return s.Memory, s.Memory > 0
 	case "server.private":
 		return s.Private, s.Private > 0
 	case "server.heap":

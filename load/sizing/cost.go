@@ -67,10 +67,14 @@ func CostOf(t Test, reports []*report.Outcome) (Cost, error) {
 
 func costIn(t Test, o *report.Outcome) (c Cost, err error) {
 	if o.Values["lost"]+o.Values["unanswered"]+o.Values["denied"] > 0 {
-		return c, errors.New("changes were lost, unanswered or denied, so the nodes have not done all their work")
+		return c, errors.New("changes were lost, unanswered or denied, so the nodes have not done all their work: " +
+			"measure on an idle machine, or with fewer --users")
 	}
 	if len(o.Members) != t.Stores+t.Gateways || slices.ContainsFunc(o.Members, func(m report.Member) bool { return !m.Measured }) {
 		return c, errors.New("not all nodes were measured")
+	}
+	if o.Values["answered.rate"] > 0 && o.Values["server.written"] == 0 {
+		return c, errors.New("the nodes have written nothing to a disk: measure on Linux, with TMPDIR on a disk and not in memory")
 	}
 	for i, m := range o.Members {
 		use := Use{cpu: m.CPU, memory: m.Memory, fromNodes: m.PeerBytes, connections: m.Sockets}

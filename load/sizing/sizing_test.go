@@ -133,10 +133,11 @@ func TestCostIsTheMedianOfCompleteRuns(t *testing.T) {
 	if err != nil || got != want {
 		t.Errorf("got %v, %v", got, err)
 	}
-	lossy, unmeasured := run(1), run(1)
+	lossy, unmeasured, inMemory := run(1), run(1), run(1)
+	inMemory.Values = map[string]float64{"answered.rate": 5}
 	lossy.Values["lost"] = 1
 	unmeasured.Members[1].Measured = false
-	for _, o := range []*report.Outcome{lossy, unmeasured} {
+	for _, o := range []*report.Outcome{lossy, unmeasured, inMemory} {
 		if _, err := CostOf(test, []*report.Outcome{run(1), o}); err == nil {
 			t.Errorf("%+v has a cost", o)
 		}

@@ -53,7 +53,7 @@ const (
 // Apply changes a scenario into the test.
 func (t Test) Apply(s *scenario.Scenario) {
 	if p := &s.Population; p.Tenants > 1 {
-		// Tenants keep their size, which decides how many watch a person.
+		// Tenants keep their mean size, which decides how many watch a person.
 		p.Tenants = max(int(math.Round(float64(p.Tenants)*float64(t.People)/float64(p.Users))), 2)
 	}
 	s.Connect.Measured = false

@@ -139,6 +139,14 @@ func TestOnlyMembersOfAClusterNeedTheCountersOfPeers(t *testing.T) {
 	}
 }
 
+func TestANodeWithoutResidentMemoryHasItsOtherFigures(t *testing.T) {
+	t.Parallel()
+	s, err := parseMetrics([]byte(strings.Replace(Sample{CPU: 7}.Text(), "process_resident_memory_bytes 0\n", "", 1)), true)
+	if err != nil || s.CPU != 7 {
+		t.Errorf("got %+v, %v", s, err)
+	}
+}
+
 // The new process has used more CPU than the old one, so only its start shows the restart.
 func TestRestartIsCarriedOverOnlyForOwnNodes(t *testing.T) {
 	t.Parallel()

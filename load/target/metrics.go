@@ -21,7 +21,7 @@ type Sample struct {
 	Started     float64 // when the process started, in seconds since 1970
 	Allocations float64 // objects that it has allocated
 	CPU         float64 // CPU seconds since it started
-	Memory      float64 // resident bytes, including mapped files
+	Memory      float64 // resident bytes, including mapped files; 0 if the node does not know
 	Heap        float64 // heap memory, in bytes
 	Stack       float64 // stack memory, in bytes
 	Taken       float64 // bytes that Go has obtained from the operating system
@@ -57,6 +57,7 @@ type metricKind int
 
 const (
 	gauge       metricKind = iota
+	optional               // a gauge that a node on macOS lacks
 	counter                // it never falls while the process runs
 	peerCounter            // a counter that only the members of a cluster have
 	perPeer                // it has a value for each peer that the node knows, and their sum may fall
@@ -68,7 +69,7 @@ func (s *Sample) metrics() []metric {
 	return []metric{
 		{"process_cpu_seconds_total", &s.CPU, counter},
 		{"process_start_time_seconds", &s.Started, gauge},
-		{"process_resident_memory_bytes", &s.Memory, gauge},
+		{"process_resident_memory_bytes", &s.Memory, optional},
 		{"process_open_fds", &s.Descriptors, gauge},
 		{"go_memstats_mallocs_total", &s.Allocations, counter},
 		{"go_memstats_heap_alloc_bytes", &s.Heap, gauge},
@@ -222,6 +223,7 @@ func parseMetrics(text []byte, clustered bool) (Sample, error) {
 				*m.value += v
 			}
 		case len(values) == 0 && m.kind == peerCounter && !clustered:
+		case len(values) == 0 && m.kind == optional:
 		case len(values) == 0:
 			lacking = append(lacking, m.name)
 		case len(values) > 1 || !(values[0] >= 0 && values[0] < 1e18):

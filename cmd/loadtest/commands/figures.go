@@ -150,15 +150,24 @@ func writePart(out io.Writer, file, part, table string) error {
 		_, err := io.WriteString(out, "\n"+table)
 		return err
 	}
-	text, err := os.ReadFile(file)
+	changed, err := withPart(file, part, table)
 	if err != nil {
 		return err
 	}
+	return os.WriteFile(file, []byte(changed), 0o644) //nolint:gosec // a document for everybody
+}
+
+// withPart returns the text of a file with a table between the markers of a part.
+func withPart(file, part, table string) (string, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return "", err
+	}
 	changed, err := report.ReplacePart(string(text), part, table)
 	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+		return "", fmt.Errorf("%s: %w", file, err)
 	}
-	return os.WriteFile(file, []byte(changed), 0o644) //nolint:gosec // a document for everybody
+	return changed, nil
 }
 
 // othersCPU returns the most CPUs that other processes used in any of the tests.

@@ -68,16 +68,31 @@ func (f *sizingFlags) Run(ctx context.Context, out io.Writer) (err error) {
 	if err := sizing.Check(z.scenario); err != nil {
 		return err
 	}
-	if z.Reports == "" {
-		if z.Reports, err = os.MkdirTemp("", "rollcall-sizing-"); err != nil {
-			return err
+	if z.Into != "" {
+		if _, err := withPart(z.Into, "sizing", ""); err != nil {
+			return fmt.Errorf("--into: %w", err)
 		}
-		defer func() { err = errors.Join(err, os.RemoveAll(z.Reports)) }()
+	}
+	if z.Reports == "" {
+		return z.sizeWithTemporaryReports(ctx)
 	}
 	if err := os.MkdirAll(z.Reports, 0o750); err != nil {
 		return err
 	}
 	return z.size(ctx)
+}
+
+// sizeWithTemporaryReports keeps the reports only after an error, since each has taken minutes.
+func (z *sizer) sizeWithTemporaryReports(ctx context.Context) (err error) {
+	if z.Reports, err = os.MkdirTemp("", "rollcall-sizing-"); err != nil {
+		return err
+	}
+	err = z.size(ctx)
+	if err != nil && len(z.played) > 0 {
+		_, _ = fmt.Fprintf(z.out, "The reports so far are kept. To go on with them, add --reports %s\n", z.Reports)
+		return err
+	}
+	return errors.Join(err, os.RemoveAll(z.Reports))
 }
 
 // sizer is one run of loadtest sizing.
@@ -138,6 +153,9 @@ func (z *sizer) chooseBusy(ctx context.Context, wanted int) (sizing.Test, error)
 	}
 	trial := busy(min(trialPeople, wanted))
 	o, err := z.play(ctx, trial, 1)
+	if err == nil {
+		_, err = sizing.CostOf(trial, []*report.Outcome{o})
+	}
 	if err != nil {
 		return trial, err
 	}
@@ -176,7 +194,7 @@ func (z *sizer) measure(ctx context.Context, tests ...sizing.Test) (map[sizing.T
 			reports[t] = append(reports[t], o)
 			z.played[t.Name()] = reports[t]
 			if costs[t], err = sizing.CostOf(t, reports[t]); err != nil {
-				return nil, fmt.Errorf("%s: %w: measure on an idle machine, or with fewer --users", z.file(t, run+1), err)
+				return nil, fmt.Errorf("%s: %w", z.file(t, run+1), err)
 			}
 		}
 	}

@@ -51,6 +51,7 @@ func TestSizingNamesMistakes(t *testing.T) {
 		"--people 600,000":                     "without commas",
 		"--users 100":                          "--users 100",
 		"--nodes 10":                           "--nodes 10",
+		"--into sizing_test.go":                "--into: sizing_test.go",
 		"chaos":                                "leave out faults",
 		"--people 9000000 --check --users 500": "cannot hold 9000000 people of the scenario: use --people",
 	} {

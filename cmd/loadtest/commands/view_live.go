@@ -154,7 +154,7 @@ func (t table) View() tea.View {
 		usage = fmt.Sprintf("the load tester %.2f CPU", p.OwnCPU)
 	}
 	if p.Server != nil {
-		usage = fmt.Sprintf("nodes %.2f CPU  %s  %.0f sockets   %s", p.Server.CPU, formatSize(p.Server.Memory), p.Server.Sockets, usage)
+		usage = fmt.Sprintf("nodes %.2f CPU  %s  %.0f sockets   %s", p.Server.CPU, formatMemory(p.Server.Memory), p.Server.Sockets, usage)
 	} else if p.Unread {
 		usage = fmt.Sprintf("nodes %s   %s", report.NotMeasured, usage)
 	}

@@ -74,7 +74,7 @@ func line(p run.Progress) string {
 		}
 	}
 	if p.Server != nil {
-		text += fmt.Sprintf("  node %.2f CPU %s", p.Server.CPU, formatSize(p.Server.Memory))
+		text += fmt.Sprintf("  node %.2f CPU %s", p.Server.CPU, formatMemory(p.Server.Memory))
 	} else if p.Unread {
 		text += "  node " + report.NotMeasured
 	}

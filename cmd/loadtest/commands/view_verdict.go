@@ -107,6 +107,14 @@ func printVerdict(w io.Writer, o *report.Outcome) {
 	_, _ = io.WriteString(w, b.String()) // best effort: the report files hold the same results
 }
 
+// formatMemory writes a dash for the memory of nodes that report none.
+func formatMemory(bytes float64) string {
+	if bytes == 0 {
+		return "-"
+	}
+	return formatSize(bytes)
+}
+
 // members writes a line for each node of a cluster.
 func members(b *strings.Builder, all []report.Member) {
 	for _, m := range all {
@@ -114,7 +122,7 @@ func members(b *strings.Builder, all []report.Member) {
 		case len(all) == 1:
 		case m.Measured:
 			fmt.Fprintf(b, "    %-11s sockets %.0f   cpu %.2f   memory %s   watched %.0f   from other nodes %.0f messages/s, %s/s\n",
-				m.Name, m.Sockets, m.CPU, formatSize(m.Memory), m.Watched, m.Messages, formatSize(m.PeerBytes))
+				m.Name, m.Sockets, m.CPU, formatMemory(m.Memory), m.Watched, m.Messages, formatSize(m.PeerBytes))
 		default:
 			fmt.Fprintf(b, "    %-11s %s: %s\n", m.Name, report.NotMeasured, cmp.Or(m.Problem, "the load has not begun"))
 		}
