@@ -31,7 +31,7 @@ func (s Session) onCopied(e Copied, f *Facts) (Session, Effects) {
 		return s, Effects{}
 	}
 	other, effects := e.Copy.onLoaded(Loaded{e.Shown}, f)
-	if !s.State.Counts() && other.isLate(f) {
+	if !s.isVisible(f) && other.isLate(f) {
 		other = other.holdBack(f)
 	}
 

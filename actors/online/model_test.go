@@ -76,7 +76,7 @@ func (m *model) publish(i, j int) {
 	m.writes += modelWrite
 	n, word := &m.nodes[i], m.nodes[j].word
 	n.memory = DecodeCopy(presence.Element{Key: modelKey, Stamp: presence.Stamp{Version: m.writes}, Value: presence.Session{Leased: true, Statement: word}})
-	m.apply(i, Published{Word: word})
+	m.apply(i, Published{Word: word, Replaced: n.memory}) // the model has no time, so no publish is late
 	n.store(n.memory.Element())
 }
 

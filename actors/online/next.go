@@ -24,8 +24,8 @@ type (
 	}
 	// Published follows a write of the client, which the record has applied.
 	Published struct {
-		Word  presence.Statement // that which came with the write
-		IsNew bool               // the user has one more session than before
+		Word     presence.Statement // that which came with the write
+		Replaced Session            // the session before the write
 	}
 	// Loaded means that the session was just read from the store, where the user had the given state.
 	Loaded struct{ Shown presence.State }
@@ -221,11 +221,15 @@ func (s Session) onGreeted(e Greeted) (Session, Effects) {
 }
 
 func (s Session) onPublished(e Published, f *Facts) (Session, Effects) {
+	// The departure may have overtaken such a publish, and found no session.
+	opensLate := !e.Replaced.State.IsOpen() && s.isLate(f)
 	switch {
 	case !s.State.IsOpen(), s.State.IsContested():
 		return s, Effects{}
-	case e.IsNew && s.isLate(f):
-		// The departure may have overtaken this publish, and found no session.
+	case opensLate && e.Replaced.isVisible(f):
+		// The device returns from the background, and would vanish if it were held back.
+		return s, Effects{Ask: AskUnlessConfirmed}
+	case opensLate:
 		return s.holdBack(f), Effects{}
 	}
 	return s, Effects{Confirmed: e.Word.Gateway != "" && e.Word == s.Statement()}

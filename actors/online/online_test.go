@@ -154,3 +154,24 @@ func TestARefutedSessionIsStoredAsShown(t *testing.T) {
 		t.Errorf("%+v is read as %+v", next, Decode(next.Element()))
 	}
 }
+
+// Holding it back would take away what watchers see of the phone, and show the user as offline during the inquiry.
+func TestLateReturnFromTheBackgroundCountsAtOnce(t *testing.T) {
+	const arrived = 100_000
+	late := session(presence.Statement{Gateway: "A", At: (arrived - 10_000) * 1000})
+	for expires, want := range map[int64]State{arrived + 1: Shown, arrived: HeldBack} {
+		pocket := Decode(presence.Element{Key: modelKey, Stamp: presence.Stamp{Version: 4, Node: 1}, Expires: expires, Value: presence.Session{}})
+		for name, step := range map[string]struct {
+			session Session
+			event   Event
+		}{
+			"a copy":    {pocket, Copied{Copy: late}},
+			"a publish": {late, Published{Word: late.Statement(), Replaced: pocket}},
+		} {
+			got, effects := Next(step.session, step.event, at(arrived))
+			if got.State != want || want == Shown && (effects.Ask != AskUnlessConfirmed || effects.Confirmed) {
+				t.Errorf("%s, and the background ends at %d: the state is %d, with %+v", name, expires, got.State, effects)
+			}
+		}
+	}
+}

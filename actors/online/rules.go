@@ -76,6 +76,11 @@ func (s Session) OutlivesTombstones(f *Facts) bool {
 	return s.State.IsOpen() && s.age(f) >= KeepTombstones
 }
 
+// isVisible reports whether a session is part of the user's state, with or without a connection.
+func (s Session) isVisible(f *Facts) bool {
+	return s.State.Counts() || s.State == Unattached && s.at > f.Now.UnixMilli()
+}
+
 // isLate reports whether the news of a session is so old that its device may have left since.
 func (s Session) isLate(f *Facts) bool { return s.age(f) >= AnswerTime }
 

@@ -143,7 +143,8 @@ func (u *user) publish(m *write.Message, now time.Time) (*pendingCommit, error) 
 	if r.clearsErased(ms) {
 		f.origin = bookkeeping
 	}
-	sessions, wasInDoubt := u.sessions.count(), u.sessions.inDoubt(now)
+	sessions := slices.Clone(r.Kind(presence.KindSession))
+	wasInDoubt := u.sessions.inDoubt(now)
 	f.elements, err = r.Apply(ms, at, now)
 	if err != nil && (!errors.Is(err, presence.ErrNoSession) || len(ms) != 1 || ms[0].Op != presence.Clear) {
 		return nil, err

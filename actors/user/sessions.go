@@ -192,8 +192,8 @@ func (s *sessions) complete(m *write.Message, ms []presence.Mutation) {
 	}
 }
 
-// published completes the sessions after a publish was applied. before is how many were open.
-func (s *sessions) published(m *write.Message, before int, now time.Time) {
+// published completes the sessions after a publish was applied. before has their earlier elements.
+func (s *sessions) published(m *write.Message, before []presence.Element, now time.Time) {
 	list := s.record.Kind(presence.KindSession)
 	for i, e := range list {
 		one := online.Decode(e)
@@ -203,7 +203,11 @@ func (s *sessions) published(m *write.Message, before int, now time.Time) {
 			// A sign-out's tombstone has taken over the session's expiry.
 			list[i] = s.export(e, now)
 		case written && one.State.IsOpen():
-			s.apply(one, online.Published{Word: m.Statement, IsNew: s.count() > before}, now)
+			event := online.Published{Word: m.Statement}
+			if old := slices.IndexFunc(before, func(x presence.Element) bool { return x.Key == e.Key }); old >= 0 {
+				event.Replaced = online.Decode(before[old])
+			}
+			s.apply(one, event, now)
 		}
 	}
 }
