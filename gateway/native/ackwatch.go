@@ -35,17 +35,13 @@ func (w *ackWatch) note(seq uint64) bool {
 	return true
 }
 
-// isForgotten is called for each batch. It reports true once, when a client that has never acknowledged is stuck.
-func (w *ackWatch) isForgotten(seq uint64, now time.Time) bool {
+// isOverdue is called for each batch. It reports whether a client that has never acknowledged is stuck, and has not been told.
+func (w *ackWatch) isOverdue(seq uint64, now time.Time) bool {
 	if seq > w.sent {
 		w.sent = seq
 		w.sentAt = now.UnixMilli()
 		w.batches = min(w.batches+1, stuckAfter)
 		return false
 	}
-	if w.told || w.batches < stuckAfter || w.acked.Load() != 0 || now.Sub(time.UnixMilli(w.sentAt)) < ackPatience {
-		return false
-	}
-	w.told = true
-	return true
+	return !w.told && w.batches >= stuckAfter && w.acked.Load() == 0 && now.Sub(time.UnixMilli(w.sentAt)) >= ackPatience
 }

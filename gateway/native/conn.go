@@ -83,7 +83,9 @@ func (s *stream) SendBatch(seq uint64, updates []*endpoint.Update) {
 	}
 	s.meter.Add(usage.Deliveries, len(updates))
 	s.queue(func(b []byte) []byte { return s.codec.batch(b, seq, s.key.User.Tenant, updates) })
-	if s.acks.isForgotten(seq, s.api.front.Now()) {
+	// A node that was paused may not have read the acknowledgements yet.
+	if s.acks.isOverdue(seq, s.api.front.Now()) && !s.api.front.Actors.PausedWithin(ackPatience) {
+		s.acks.told = true
 		s.Answer(0, endpoint.Answer{Err: errNoAcks})
 	}
 }

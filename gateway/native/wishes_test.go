@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/actortest"
 	"rollcall/actors/online"
 	"rollcall/directory"
 	"rollcall/gateway/auth/devissuer"
@@ -144,14 +145,43 @@ func TestAcknowledgingEachBatchIsNeverRefused(t *testing.T) {
 	}
 }
 
-func TestAClientThatNeverAcknowledgesIsTold(t *testing.T) {
-	t.Parallel()
-	n := inprocess.Start(t, inprocess.Options{})
+// neverAcknowledges connects a client whose first states fill its window.
+func neverAcknowledges(t *testing.T, n *inprocess.Node) *client {
+	t.Helper()
 	var users []string
 	for i := range 600 {
 		users = append(users, fmt.Sprintf("8:orgid:00000000-0000-4000-8000-%012d", i))
 	}
-	c := wish(t, n, "alice", message{}, 0, users...)
+	return wish(t, n, "alice", message{}, 0, users...)
+}
+
+// The acknowledgements of a correct client may wait in the socket when the node goes on.
+func TestANodeThatWasPausedBlamesNoClient(t *testing.T) {
+	t.Parallel()
+	n := inprocess.Start(t, inprocess.Options{})
+	c := neverAcknowledges(t, n)
+	pause := time.AfterFunc(4*time.Second, func() {
+		stalls := &actortest.EnvOf(n.Front.Actors).Stalls
+		stalls.Detector.Beat(-time.Hour)
+		stalls.Count()
+	})
+	defer pause.Stop()
+	began := time.Now()
+	for time.Since(began) < 5*time.Second {
+		if m := c.next(); isError(m) {
+			t.Fatalf("after %s, got %+v", time.Since(began), m)
+		}
+	}
+	// The error would follow the batch that was just sent again.
+	c.send(map[string]any{"type": "ping"})
+	if m := c.until("a pong", func(m message) bool { return m.Type == "pong" || isError(m) }); isError(m) {
+		t.Errorf("after %s, got %+v", time.Since(began), m)
+	}
+}
+
+func TestAClientThatNeverAcknowledgesIsTold(t *testing.T) {
+	t.Parallel()
+	c := neverAcknowledges(t, inprocess.Start(t, inprocess.Options{}))
 	for began := time.Now(); time.Since(began) < maxWait; {
 		if m := c.next(); isError(m) {
 			// The first batches are sent again after a second, which a correct client on a slow network may need.
