@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -129,20 +130,14 @@ func (f Figure) goal(v, floor float64) (string, error) {
 	return text, nil
 }
 
-// ReplaceFigures puts figures between the two markers of a document.
-func ReplaceFigures(document, figures string) (string, error) {
-	return ReplacePart(document, "figures", figures)
-}
-
-// ReplacePart replaces the part of a document between the begin and end markers of a make target. Each marker must be
-// on a line of its own.
-func ReplacePart(document, target, text string) (string, error) {
-	begin := "<!-- " + target + ":begin (make " + target + " writes this part) -->\n"
-	end := "<!-- " + target + ":end -->\n"
-	before, rest, begins := strings.Cut(document, begin)
-	_, after, ends := strings.Cut(rest, end)
-	if !begins || !ends || strings.Contains(after, begin) || strings.Contains(after, end) {
-		return "", errors.New("the markers " + target + ":begin and " + target + ":end are not there once each, in order")
+// ReplacePart replaces what stands between the markers `<!-- name:begin -->` and `<!-- name:end -->` of a document. Each marker
+// must be on a line of its own, and may have a remark after its name.
+func ReplacePart(document, name, text string) (string, error) {
+	markers := regexp.MustCompile(`(?m)^<!-- *`+regexp.QuoteMeta(name)+`:(begin|end)\b.*--> *(\r?\n|\z)`).FindAllStringSubmatchIndex(document, -1)
+	kind := func(i int) string { return document[markers[i][2]:markers[i][3]] }
+	if len(markers) != 2 || kind(0) != "begin" || kind(1) != "end" {
+		return "", fmt.Errorf("it needs the lines <!-- %[1]s:begin --> and <!-- %[1]s:end -->, once each and in this order", name)
 	}
-	return before + begin + "\n" + text + "\n" + end + after, nil
+	newline := document[markers[0][4]:markers[0][5]]
+	return document[:markers[0][1]] + strings.ReplaceAll("\n"+text+"\n", "\n", newline) + document[markers[1][0]:], nil
 }

@@ -21,21 +21,30 @@ type Model struct {
 	busy             Test
 	costs            map[Test]Cost
 	stores, gateways terms
-	directory        bool // the people are in a directory, which every node holds
+	directory        bool     // the people are in a directory, which every node holds
+	runs             []*Model // each is fitted from a single run of the tests
 }
 
 // Fit returns the model for the costs of Tests(busy). It is a line that touches the curve of costs at the busy test.
 func Fit(busy Test, costs map[Test]Cost, directory bool) (*Model, error) {
-	m := &Model{busy: busy, costs: costs, directory: directory}
-	m.stores = fitRole(busy, func(t Test) (Use, int) { return costs[t].Stores, t.Stores })
-	if busy.Gateways > 0 {
-		m.gateways = fitRole(busy, func(t Test) (Use, int) { return costs[t].Gateways, t.Gateways })
-	}
+	m := fit(busy, costs, directory)
 	person := m.stores.people(1, 1).plus(m.gateways.people(1, 1))
 	if person[cpu] == 0 || person[memory] == 0 {
 		return nil, errors.New("people seem to cost nothing, so other work has disturbed the tests: measure again on an idle machine")
 	}
 	return m, nil
+}
+
+// AddRun adds the costs in a single run. The differences between runs show how far the model can be trusted.
+func (m *Model) AddRun(costs map[Test]Cost) { m.runs = append(m.runs, fit(m.busy, costs, m.directory)) }
+
+func fit(busy Test, costs map[Test]Cost, directory bool) *Model {
+	m := &Model{busy: busy, costs: costs, directory: directory}
+	m.stores = fitRole(busy, func(t Test) (Use, int) { return costs[t].Stores, t.Stores })
+	if busy.Gateways > 0 {
+		m.gateways = fitRole(busy, func(t Test) (Use, int) { return costs[t].Gateways, t.Gateways })
+	}
+	return m
 }
 
 // fitRole takes each term from the difference between two tests. measured returns a role's use and its number of nodes.

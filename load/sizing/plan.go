@@ -95,3 +95,18 @@ func (m *Model) split(people int) (plan, bool) {
 
 // combined returns the plan for one cluster whose nodes have both roles.
 func (m *Model) combined(people int) (plan, bool) { return m.cheapest(people, 1, 0, 0) }
+
+// chosen returns the plan with gateways. A model without gateways returns the nodes of its tests, and gives them no size.
+func (m *Model) chosen(people int) (plan, bool) {
+	if m.busy.Gateways > 0 {
+		return m.split(people)
+	}
+	each := m.cost(m.busy.Shape, float64(people)).Stores.times(1 / float64(m.busy.Stores))
+	return plan{clusters: 1, stores: machines{count: m.busy.Stores, use: each}}, true
+}
+
+// cpusInUse predicts what all machines of a plan use together. The plan may be that of another model.
+func (m *Model) cpusInUse(p plan, people int) float64 {
+	clusters := float64(p.clusters)
+	return clusters * m.cost(Shape{p.stores.count, p.gateways.count}, float64(people)/clusters).total()[cpu]
+}

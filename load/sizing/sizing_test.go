@@ -66,9 +66,21 @@ func TestMachinesOfBothRoles(t *testing.T) {
 		// 720,000 connections need four gateways and a spare. Four storing nodes, or four gateways, have 5.4 and 7.3 CPUs in use.
 		"| 600,000 | 4 storing nodes | 4 CPUs, 4 GiB | 1.4 CPUs, 1.2 GiB | 0 | 2.9 MiB/s | 1.4 MiB/s | -, - |",
 		"|  | and 5 gateways | 4 CPUs, 16 GiB | 1.6 CPUs, 3.9 GiB | 144,000 | - | 1.1 MiB/s | 4.6 MiB/s, 352 KiB/s |",
-		"| 600,000 | 13 | 60 | 12 | 5.1 |",
+		"| 600,000 | 9 with 36 CPUs and 96 GiB | 13 | unknown with one run | 60 | 12 | 5.1 |",
 		"| 10,000,000 | 8 clusters of ",
 	)
+}
+
+func TestSingleRunsShowTheNoise(t *testing.T) {
+	m := fitted(t, Split, false)
+	for _, speed := range []float64{1, 2, 0.5} {
+		costs := map[Test]Cost{}
+		for test, c := range m.costs {
+			costs[test] = Cost{c.Stores.times(speed), c.Gateways.times(speed)}
+		}
+		m.AddRun(costs)
+	}
+	wantRows(t, m.Tables([]int{600_000}), "| 13 | 6.7 to 27 |")
 }
 
 func TestPlansKeepTheirAssumptions(t *testing.T) {
@@ -95,7 +107,7 @@ func TestEveryStoringNodeHoldsTheDirectory(t *testing.T) {
 
 func TestPredictionForOneShape(t *testing.T) {
 	m, whole := fitted(t, Shape{Stores: 3}, false), Test{Shape{Stores: 3}, 50_000, 1}
-	wantRows(t, m.Tables([]int{50_000}), "| 50,000 | 0.83 CPUs, 2.1 GiB | 60,000 |", "| 50,000 | 0.83 | 5.0 | 1.0 | 1.3 |")
+	wantRows(t, m.Tables([]int{50_000}), "| 50,000 | 0.83 CPUs, 2.1 GiB | 60,000 |", "| 50,000 | 3 | 0.83 | unknown with one run | 5.0 | 1.0 | 1.3 |")
 	wantRows(t, m.Verdict(whole, Cost{Stores: costOf(whole).Stores.times(1.25)}), "off by -20 % and -20 %")
 }
 

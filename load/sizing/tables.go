@@ -2,6 +2,7 @@ package sizing
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -79,7 +80,7 @@ func (m *Model) writeTerms(b *strings.Builder) {
 	}
 }
 
-var useColumns = []string{"in use", "connections", "disk writes", "from other nodes", "to and from clients"}
+var useColumns = []string{"in use", "connections", "disk writes", "from other nodes", "to clients, from clients"}
 
 func useCells(u Use) []string {
 	return []string{inUse(u), grouped(int(u[connections]/100+0.5) * 100), rate(u[written]), rate(u[fromNodes]), rate(u[toClients]) + ", " + rate(u[fromClients])}
@@ -117,21 +118,44 @@ func (m *Model) writePredictions(b *strings.Builder, people []int) {
 	}
 }
 
-// writeReach says how far the computed figures are from the tests.
+// writeReach gives the totals, and says how far they are from the tests.
 func (m *Model) writeReach(b *strings.Builder, people []int) {
-	table(b, "**Extrapolated** from the busy test, by these factors.", "people", "CPUs in use", "in people", "in what they do", "in the CPU of the busiest node")
+	table(b, "**In all**, and how far that is extrapolated from the busy test.", "people", "machines", "CPUs in use", "by single runs",
+		"times its people", "times its actions", "times the CPU of its busiest node")
 	measured := m.costs[m.busy]
 	busiest := max(measured.Stores[cpu]/float64(m.busy.Stores), measured.Gateways[cpu]/float64(max(m.busy.Gateways, 1)))
 	for _, n := range people {
-		all := m.cost(m.busy.Shape, float64(n)).total()[cpu]
-		node := all / float64(m.busy.Stores)
-		if m.busy.Gateways > 0 {
-			p, _ := m.split(n) // without a plan, the table of machines says so
-			all = float64(p.clusters) * (float64(p.stores.count)*p.stores.use[cpu] + float64(p.gateways.count)*p.gateways.use[cpu])
-			node = max(p.stores.use[cpu], p.gateways.use[cpu])
+		p, ok := m.chosen(n)
+		if !ok {
+			continue // the table of machines says so
 		}
-		row(b, grouped(n), figure(all), figure(float64(n)/float64(m.busy.People)), figure(float64(n)/m.busy.activity()), figure(node/busiest))
+		node := max(p.stores.use[cpu], p.gateways.use[cpu])
+		row(b, grouped(n), purchase(p), figure(m.cpusInUse(p, n)), m.spread(p, n),
+			figure(float64(n)/float64(m.busy.People)), figure(float64(n)/m.busy.activity()), figure(node/busiest))
 	}
+}
+
+// purchase writes the number of a plan's machines, and their total size if it has chosen one.
+func purchase(p plan) string {
+	count := p.clusters * (p.stores.count + p.gateways.count)
+	cpus := p.clusters * (p.stores.count*p.stores.cpus + p.gateways.count*p.gateways.cpus)
+	bytes := float64(p.clusters) * (float64(p.stores.count)*p.stores.memory + float64(p.gateways.count)*p.gateways.memory)
+	if cpus == 0 {
+		return grouped(count)
+	}
+	return fmt.Sprintf("%s with %s CPUs and %s GiB", grouped(count), grouped(cpus), grouped(int(bytes/gib)))
+}
+
+// spread writes the range of the CPUs that a plan uses according to the single runs.
+func (m *Model) spread(p plan, people int) string {
+	if len(m.runs) < 2 {
+		return "unknown with one run"
+	}
+	var cpus []float64
+	for _, run := range m.runs {
+		cpus = append(cpus, run.cpusInUse(p, people))
+	}
+	return figure(slices.Min(cpus)) + " to " + figure(slices.Max(cpus))
 }
 
 // Verdict returns a sentence that compares a test with what the model has predicted for it.

@@ -194,10 +194,7 @@ func get(ctx context.Context, url string) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(res.Body, mostMetrics+1))
 	switch {
 	case res.StatusCode != http.StatusOK:
-		if !strings.Contains(url, "/admin/v1/members/") { // there the listener is right, and says what is wrong with the member
-			text = []byte("name the node's admin listener")
-		}
-		return nil, fmt.Errorf("metrics: %s is answered %s: %.300s", url, res.Status, bytes.TrimSpace(text))
+		return nil, fmt.Errorf("metrics: %s is answered %s: %.300s", url, res.Status, advice(url, res.StatusCode, text))
 	case err != nil:
 		return nil, fmt.Errorf("metrics: the answer of %s breaks off: %w", url, err)
 	case len(text) > mostMetrics:
@@ -257,4 +254,16 @@ func valuesOf(families map[string]*dto.MetricFamily, name string) (values []floa
 		}
 	}
 	return values
+}
+
+// advice says what to do about a refused request for metrics.
+func advice(url string, status int, body []byte) string {
+	switch {
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+		return "give a token with --admin-token-file"
+	case strings.Contains(url, "/admin/v1/members/"):
+		// The listener is right, and says what is wrong with the member.
+		return string(bytes.TrimSpace(body))
+	}
+	return "name the node's admin listener"
 }

@@ -85,7 +85,7 @@ func (r *Remote) unmeasured() string {
 		return ""
 	}
 	return fmt.Sprintf("%d of the %d members cannot be measured (%s), so the nodes' totals are left out. "+
-		"The cause is %v. A refusal needs --admin-token-file.", len(names), len(r.members), strings.Join(names, ", "), cause)
+		"The cause is %v.", len(names), len(r.members), strings.Join(names, ", "), cause)
 }
 
 func (r *Remote) warnOfUnmeasured(out io.Writer) {

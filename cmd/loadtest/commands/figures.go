@@ -106,6 +106,9 @@ func (f *Figures) play(ctx context.Context, out io.Writer, dir string, into repo
 	if errors.As(err, &ended) && ended.ExitCode() == exitFailed || strings.HasSuffix(string(text), errInvalid.Error()+"\n") {
 		err = nil // the table reports missed goals and invalid runs
 	}
+	if ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
 	if err != nil {
 		return fmt.Errorf("loadtest %s: %w\n%s", strings.Join(args, " "), err, text)
 	}

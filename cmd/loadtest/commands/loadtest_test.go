@@ -331,7 +331,7 @@ func TestRunEndsWhenANodeDies(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "exit status 7") || !strings.Contains(err.Error(), "node1.log") {
 		t.Errorf("ended with %v", err)
 	}
-	if took := time.Since(out.at); !strings.Contains(out.String(), "✗ lost == 0") || took > 40*time.Second || out.err != nil {
+	if took := time.Since(out.at); !strings.Contains(out.String(), "? lost == 0") || took > 40*time.Second || out.err != nil {
 		t.Errorf("%s after the load began, %v:\n%s", took, out.err, out)
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
+	"rollcall/internal/files"
 	"rollcall/load/identity"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
@@ -50,12 +50,7 @@ func load(name string) (*scenario.Scenario, error) {
 	if !strings.ContainsAny(name, "./"+string(filepath.Separator)) {
 		return scenario.Load(name)
 	}
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	text, err := io.ReadAll(io.LimitReader(f, scenario.MaxFile+1))
+	text, err := files.ReadText(name)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"sort"
 	"strings"
 
+	"rollcall/cmd/cli"
 	"rollcall/cmd/serve"
 	"rollcall/load/report"
 	"rollcall/load/scenario"
@@ -122,6 +123,9 @@ func (z *sizer) size(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for run := range z.Runs {
+		model.AddRun(z.costsOfRun(busy, run))
+	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "`%s` with Rollcall %s on %s, shared by nodes and load. Runs of each test, for the medians: %d. Other processes took at most %.2f CPUs.\n",
 		z.scenario.Name, serve.Build().Version, target.Describe(), z.Runs, othersCPU(z.played))
@@ -201,6 +205,15 @@ func (z *sizer) measure(ctx context.Context, tests ...sizing.Test) (map[sizing.T
 	return costs, nil
 }
 
+// costsOfRun returns the costs in one run of the tests, which have been measured.
+func (z *sizer) costsOfRun(busy sizing.Test, run int) map[sizing.Test]sizing.Cost {
+	costs := map[sizing.Test]sizing.Cost{}
+	for _, t := range sizing.Tests(busy) {
+		costs[t], _ = sizing.CostOf(t, z.played[t.Name()][run:run+1]) // measure has checked each report
+	}
+	return costs
+}
+
 func (z *sizer) file(t sizing.Test, run int) string {
 	return filepath.Join(z.Reports, fmt.Sprintf("%s-%s.%d.json", z.scenario.Name, t.Name(), run))
 }
@@ -214,15 +227,15 @@ func (z *sizer) play(ctx context.Context, t sizing.Test, run int) (*report.Outco
 		if err := (&Figures{Scale: 1}).play(ctx, io.Discard, z.Reports, report.Measured{}, z.Scenario, "--variant", string(variant)); err != nil {
 			return nil, err
 		}
-		if err := errors.Join(ctx.Err(), os.Remove(filepath.Join(z.Reports, "test.html"))); err != nil {
-			return nil, err // an interrupted test is not kept
+		if err := os.Remove(filepath.Join(z.Reports, "test.html")); err != nil {
+			return nil, err
 		}
 		if err := os.Rename(filepath.Join(z.Reports, "test.json"), file); err != nil {
 			return nil, err
 		}
 	}
 	o, err := report.Read(file)
-	if err == nil && o.Source != z.scenario.Source {
+	if err == nil && o.Source != cli.PlainLines(z.scenario.Source) {
 		return nil, fmt.Errorf("%s is of another version of the scenario: remove it, or name other --reports", file)
 	}
 	return o, err

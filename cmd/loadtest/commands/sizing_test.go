@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
+
 	"rollcall/load/report"
 	"rollcall/load/scenario"
 	"rollcall/load/sizing"
@@ -39,6 +41,20 @@ func TestSizingFromKeptReports(t *testing.T) {
 	if !strings.Contains(prediction, "| 2,000 | 0.07 CPUs") || !strings.Contains(verdict, "off by +38 %") {
 		t.Errorf("got\n%s", &out)
 	}
+
+	// A report has the scenario as plain text, however its file was saved.
+	file := filepath.Join(dir, "mine.yaml")
+	saved, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(strings.ReplaceAll(office.Source, "\n", "\r\n"))
+	testkit.Must(t, err)
+	testkit.Must(t, os.WriteFile(file, []byte(saved), 0o600))
+	reported := report.Outcome{Source: strings.ReplaceAll(office.Source, "\n", "\r\n")}
+	makePlain(&reported)
+	keep(125, 0, 0.0115, reported.Source)
+	keep(500, 0, 0.019, reported.Source)
+	keep(500, 1, 0.024, reported.Source)
+	keep(500, 4, 0.039, reported.Source)
+	command.Scenario, command.Check = file, false
+	testkit.Must(t, command.Run(t.Context(), &out))
 
 	keep(500, 0, 0.019, "name: office")
 	if err := command.Run(t.Context(), &out); err == nil || !strings.Contains(err.Error(), "another version of the scenario") {

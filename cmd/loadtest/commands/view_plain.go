@@ -68,7 +68,7 @@ func line(p run.Progress) string {
 	if n := p.Counts["denied"] + p.Counts["failed_connects"] + p.Counts["disconnected"]; n > 0 {
 		text += fmt.Sprintf("  %d problems", n)
 	}
-	for _, name := range []string{"unchanged", "false_offline", "false_departures"} {
+	for _, name := range []string{"false_offline", "false_departures", "wrong_reads"} {
 		if n := p.Counts[name]; n > 0 {
 			text += fmt.Sprintf("  %d %s", n, name)
 		}

@@ -62,8 +62,8 @@ func printVerdict(w io.Writer, o *report.Outcome) {
 		{"read", "read.p50", "read.p99", "read.max"},
 		{"posted", "posted.p50", "posted.p99", "posted.max"},
 		{"feed", "feed.p50", "feed.p99", "feed.max"},
-		{"delivered", "delivered", "delivered.rate", "late", "coalesced", "replaced"},
-		{"wrong", "lost", "duplicated", "reordered", "denied", "unanswered", "unsent", "unchanged", "false_offline", "false_departures", "wrong_reads"},
+		{"delivered", "delivered", "delivered.rate", "late", "coalesced", "replaced", "unchanged"},
+		{"wrong", "lost", "duplicated", "reordered", "denied", "unanswered", "unsent", "false_offline", "false_departures", "wrong_reads"},
 		{"again", "failed_connects", "repeated", "publish_errors", "moves", "outdated"},
 		{"faults", "faults", "unrecovered", "recovery.fault", "recovery.return", "recovery.clients"},
 		{"normal after", "recovery.surge"},
@@ -121,7 +121,7 @@ func members(b *strings.Builder, all []report.Member) {
 		switch {
 		case len(all) == 1:
 		case m.Measured:
-			fmt.Fprintf(b, "    %-11s sockets %.0f   cpu %.2f   memory %s   watched %.0f   from other nodes %.0f messages/s, %s/s\n",
+			fmt.Fprintf(b, "    %-11s sockets %.0f   cpu %.2f   memory at the end %s   watched %.0f   from other nodes %.0f messages/s, %s/s\n",
 				m.Name, m.Sockets, m.CPU, formatMemory(m.Memory), m.Watched, m.Messages, formatSize(m.PeerBytes))
 		default:
 			fmt.Fprintf(b, "    %-11s %s: %s\n", m.Name, report.NotMeasured, cmp.Or(m.Problem, "the load has not begun"))
@@ -156,7 +156,7 @@ func shortName(metric string) string {
 }
 
 func mark(o *report.Outcome, v report.Verdict) string {
-	if v.Held && len(o.Invalid) > 0 {
+	if len(o.Invalid) > 0 && (v.Held || !v.Measured) {
 		return "?"
 	}
 	if v.Held {

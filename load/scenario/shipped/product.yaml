@@ -1,7 +1,9 @@
 # A product with chat and documents, at its busiest hour. Every number is an assumption: copy the file and put in your own.
 name: product
 about: 5,000 people of 50 customers with tabs, phones that go to the background, rooms and a backend, over TLS
-duration: 60s
+duration: 90s
+# Quiet devices get the last states of the logins with their first heartbeat.
+warmup: 30s
 settle: 20s
 population:
   users: 5000
