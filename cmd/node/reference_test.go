@@ -17,7 +17,7 @@ var rewrite = flag.Bool("rewrite", false, "write the pages of settings and comma
 
 func TestReferenceOfSettings(t *testing.T) {
 	var b strings.Builder
-	b.WriteString("# Settings\n\nEach is a key of the [configuration file](../operations.md#configuration), a flag of `rollcall serve`, and a variable: " +
+	b.WriteString("# Settings\n\nEach is a key of the [configuration file](../configuration.md#settings), a flag of `rollcall serve`, and a variable: " +
 		"`public-url`, `--public-url`, `ROLLCALL_PUBLIC_URL`.\n")
 	var headings []string
 	groups := map[string][]*kong.Flag{}

@@ -19,7 +19,7 @@ func TestManualShowsWhatTheCommandsPrint(t *testing.T) {
 	one := joined(t, dir, "n1", "--name=n1", "--gossip-listen=127.0.0.1:0")
 	settled(t, one, joined(t, dir, "n2", "--name=n2", "--join="+one.Gossip), joined(t, dir, "n3", "--name=n3", "--join="+one.Gossip))
 	noon := fmt.Sprintf("TZ=Etc/GMT%+d", time.Now().UTC().Hour()-12) // around midnight, times have dates
-	for _, page := range []string{"README.md", "docs/backup.md", "docs/monitoring.md", "docs/operations.md"} {
+	for _, page := range []string{"README.md", "docs/backup.md", "docs/monitoring.md", "docs/cluster.md"} {
 		for _, step := range testkit.ReadTranscript(t, page) {
 			args := strings.Fields(strings.TrimPrefix(strings.TrimPrefix(step.Command, "sudo "), "rollcall "))
 			switch args[0] {

@@ -17,7 +17,7 @@ import (
 
 const mebibyte = 1 << 20
 
-// The bounds in "Resources" of docs/operations.md.
+// The bounds in "Resources" of docs/configuration.md.
 const (
 	baseHeap         = 128 * mebibyte
 	heapPerDevice    = 9 << 10

@@ -61,7 +61,7 @@ func (c *Certs) run(out io.Writer, now time.Time) error {
 	if errCreated != nil {
 		fmt.Fprintf(&b, "Made a NEW authority for cluster %s in %s: keep ca-key.pem where no node is.\n", c.Cluster, dir)
 		b.WriteString("Nodes of an existing cluster do not trust it. To renew their certificates, give --dir the directory of their authority.\n")
-		b.WriteString("To replace their authority, do not copy the folders below: follow \"Replacing the authority\" in operations.md.\n")
+		b.WriteString("To replace their authority, do not copy the folders below: follow \"Replacing the authority\" in docs/certificates.md.\n")
 	} else {
 		fmt.Fprintf(&b, "Renewed with the authority of %s in %s.\n", created.UTC().Format(time.DateOnly), dir)
 	}

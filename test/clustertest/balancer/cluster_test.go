@@ -27,7 +27,7 @@ const (
 	nodeHeader = "Test-Node"
 )
 
-// haproxyConfig has the settings that docs/operations.md asks for, and no affinity.
+// haproxyConfig has the settings that docs/network.md asks for, and no affinity.
 const haproxyConfig = `
 global
   nbthread 1
