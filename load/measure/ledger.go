@@ -46,6 +46,8 @@ type publisher struct {
 	visible      visibleState
 	intent       intent
 	owed         uint64 // the required version at the end of the load
+
+	firstAnswered uint64 // the version in the first answer
 }
 
 // answeredPublish records a publish that a node has acknowledged.
@@ -125,6 +127,9 @@ func (l *Ledger) Stored(user int32, version uint64, due time.Time) {
 
 // store records an answer, whose version should show the given state. u.mu must be held.
 func (u *publisher) store(p answeredPublish, s State) {
+	if u.firstAnswered == 0 {
+		u.firstAnswered = p.version
+	}
 	if p.version > u.answered() {
 		u.keep(p)
 	}

@@ -90,13 +90,14 @@ func (u *publisher) required() uint64 {
 	return min(u.visible.differs+1, u.newest)
 }
 
-// AnsweredBetween returns the versions of the user's recent publishes that lie strictly between two others.
+// AnsweredBetween returns the versions of the user's recent publishes that lie strictly between two others, and that must have
+// been visible changes. The user's first publish gets a version even if it shows nothing, as when its owner holds it back.
 func (l *Ledger) AnsweredBetween(user int32, low, high uint64) (versions []uint64) {
 	u := &l.users[user]
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, p := range u.answeredRing {
-		if p.version > low && p.version < high {
+		if p.version > max(low, u.firstAnswered) && p.version < high {
 			versions = append(versions, p.version)
 		}
 	}

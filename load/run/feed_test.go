@@ -22,7 +22,7 @@ func TestAFeedMustHaveEachAnsweredChange(t *testing.T) {
 		"not the last":   {[]presence.Version{10, 20}, 1},
 	} {
 		r := &Run{names: userIndex{"8:ada": 0}, ledger: measure.NewLedger(1, start)}
-		for _, version := range []uint64{10, 20, 30} {
+		for _, version := range []uint64{5, 10, 20, 30} { // the first may have shown nothing
 			r.ledger.Stored(0, version, time.Time{})
 		}
 		f := &feed{run: r, customer: &customer{id: "t", to: 1}, view: make([]watched, 1), gaps: map[gap]bool{}}
