@@ -47,6 +47,11 @@ func fit(busy Test, costs map[Test]Cost, directory bool) *Model {
 	return m
 }
 
+// overlap is the share of the CPU for holding or for acting, whichever is less, that a busy node saves by doing both: they share
+// wake-ups, and a delivery replaces a ping. Small tests cannot tell it from their noise. It lies between the sixth that the
+// scenario office saves at full size and the half that product does.
+const overlap = 1.0 / 3
+
 // fitRole takes each term from the difference between two tests. measured returns a role's use and its number of nodes.
 func fitRole(busy Test, measured func(Test) (Use, int)) (t terms) {
 	few, nodes := measured(busy.few())
@@ -65,10 +70,7 @@ func fitRole(busy Test, measured func(Test) (Use, int)) (t terms) {
 		cpu: further[cpu], written: further[written], fromNodes: further[fromNodes],
 		toClients: first[toClients], fromClients: first[fromClients], // at a higher pace, clients would be spared some changes
 	}
-	if further[cpu] < first[cpu] {
-		// A busy node saves its wake-ups for pings and heartbeats as it does for actions.
-		t.holding[cpu] *= further[cpu] / first[cpu]
-	}
+	t.holding[cpu] -= overlap * min(t.holding[cpu], t.acting[cpu])
 	if working[memory] > resting[memory] {
 		// A busy node gives its garbage collector more headroom, which is a share of all that it holds.
 		t.holding[memory] *= working[memory] / resting[memory]

@@ -12,15 +12,19 @@ import (
 // costOf returns the cost of a test in a cluster whose terms are round numbers.
 func costOf(t Test) Cost {
 	people, acting, further := float64(t.People), t.activity(), float64(max(t.Gateways-1, 0))
+	held := people
+	if t.Pace == 0 {
+		held *= 1.5 // resting nodes share no wake-ups with actions
+	}
 	headroom := 0.8 + 0.2*min(t.Pace, 1) // resting nodes take less memory, also for each person
 	stores := Use{
-		cpu:       float64(t.Stores)*0.01 + people*1e-6 + acting*(6e-6+further*0.5e-6),
+		cpu:       float64(t.Stores)*0.01 + held*1e-6 + acting*(6e-6+further*0.5e-6),
 		memory:    headroom * (float64(t.Stores)*100*mib + people*8*1024),
 		written:   acting * 20,
 		fromNodes: acting * 10,
 	}
 	gateways := Use{
-		cpu:         float64(t.Gateways)*0.02 + people*4e-6 + acting*(5e-6+further*1e-6),
+		cpu:         float64(t.Gateways)*0.02 + held*3e-6 + acting*(6e-6+further*1e-6),
 		memory:      headroom * (float64(t.Gateways)*50*mib + people*30*1024 + further*people*1024),
 		fromNodes:   acting * 2 * (1 + further),
 		toClients:   9999 + people*4 + acting*36,
@@ -55,10 +59,10 @@ func wantRows(t *testing.T, text string, rows ...string) {
 
 func TestMachinesOfBothRoles(t *testing.T) {
 	wantRows(t, fitted(t, Split, false).Tables([]int{10_000, 600_000, 10_000_000}),
-		"| 3+1 | 10,000 | 5 times as often | 0.34 CPUs, 378 MiB | 0.31 CPUs, 343 MiB |",
+		"| 3+1 | 10,000 | 5 times as often | 0.34 CPUs, 378 MiB | 0.35 CPUs, 343 MiB |",
 		"| a node | 10 ms, 100 MiB | 20 ms, 50 MiB |",
-		"| a person who does nothing | 1.0 µs, 8.0 KiB | 4.0 µs, 30.0 KiB |",
-		"| what a person does | 6.0 µs, 0.0 KiB | 5.0 µs, 0.0 KiB |",
+		"| a person who does nothing | 1.0 µs, 8.0 KiB | 3.0 µs, 30.0 KiB |",
+		"| what a person does | 6.0 µs, 0.0 KiB | 6.0 µs, 0.0 KiB |",
 		"| a person, more for each gateway but the first | 0.5 µs, 0.0 KiB | 1.0 µs, 1.0 KiB |",
 		"| 10,000 | 3 storing nodes | 2 CPUs, 2 GiB |",
 		"|  | and 2 gateways | 2 CPUs, 2 GiB |",
@@ -66,7 +70,7 @@ func TestMachinesOfBothRoles(t *testing.T) {
 		// 720,000 connections need four gateways and a spare. Four storing nodes, or four gateways, have 5.4 and 7.3 CPUs in use.
 		"| 600,000 | 4 storing nodes | 4 CPUs, 4 GiB | 1.4 CPUs, 1.2 GiB | 0 | 2.9 MiB/s | 1.4 MiB/s | -, - |",
 		"|  | and 5 gateways | 4 CPUs, 16 GiB | 1.6 CPUs, 3.9 GiB | 144,000 | - | 1.1 MiB/s | 4.6 MiB/s, 352 KiB/s |",
-		"| 600,000 | 9 with 36 CPUs and 96 GiB | 13 | unknown with one run | 60 | 12 | 5.1 |",
+		"| 600,000 | 9 with 36 CPUs and 96 GiB | 13 | unknown with one run | 60 | 12 | 4.5 |",
 		"| 10,000,000 | 8 clusters of ",
 	)
 }
@@ -107,19 +111,25 @@ func TestEveryStoringNodeHoldsTheDirectory(t *testing.T) {
 
 func TestPredictionForOneShape(t *testing.T) {
 	m, whole := fitted(t, Shape{Stores: 3}, false), Test{Shape{Stores: 3}, 50_000, 1}
-	wantRows(t, m.Tables([]int{50_000}), "| 50,000 | 0.83 CPUs, 2.1 GiB | 60,000 |", "| 50,000 | 3 | 0.83 | unknown with one run | 5.0 | 1.0 | 1.3 |")
+	wantRows(t, m.Tables([]int{50_000}), "| 50,000 | 0.83 CPUs, 2.1 GiB | 60,000 |", "| 50,000 | 3 | 0.83 | unknown with one run | 5.0 | 1.0 | 1.2 |")
 	wantRows(t, m.Verdict(whole, Cost{Stores: costOf(whole).Stores.times(1.25)}), "off by -20 % and -20 %")
 }
 
-// Here the first actions cost 20 µs for a person and further ones 10, so holding a person in a busy node costs half of 8 µs too.
-func TestABusyNodeIsCheaperForAllItsWork(t *testing.T) {
+// Holding a person costs 9 µs here, and the first actions cost 20.
+func TestHoldingAndActingOverlap(t *testing.T) {
 	busy := Test{Shape{Stores: 1}, 10_000, 5}
 	use := func(cpus float64, people int) Cost { return Cost{Stores: Use{cpu: cpus, memory: float64(people)}} }
-	m, err := Fit(busy, map[Test]Cost{
-		busy.few(): use(0.04, 2500), busy.resting(): use(0.1, 10_000), busy.plain(): use(0.3, 10_000), busy: use(0.7, 10_000),
-	}, false)
-	testkit.Must(t, err)
-	wantRows(t, m.Tables([]int{100_000}), "| a node | 160 ms,", "does nothing | 4.0 µs,", "| what a person does | 10.0 µs,", "| 100,000 | 1.6 CPUs,")
+	for working, rows := range map[float64][]string{
+		0.7:  {"| a node | 140 ms,", "does nothing | 6.0 µs,", "| what a person does | 10.0 µs,", "| 100,000 | 1.7 CPUs,"},
+		0.42: {"does nothing | 8.0 µs,", "| what a person does | 3.0 µs,"},
+		0.3:  {"does nothing | 9.0 µs,", "| what a person does | 0.0 µs,"},
+	} {
+		m, err := Fit(busy, map[Test]Cost{
+			busy.few(): use(0.0325, 2500), busy.resting(): use(0.1, 10_000), busy.plain(): use(0.3, 10_000), busy: use(working, 10_000),
+		}, false)
+		testkit.Must(t, err)
+		wantRows(t, m.Tables([]int{100_000}), rows...)
+	}
 }
 
 func TestDisturbedTestsGiveNoModel(t *testing.T) {

@@ -38,7 +38,7 @@ func TestSizingFromKeptReports(t *testing.T) {
 	var out strings.Builder
 	testkit.Must(t, command.Run(t.Context(), &out))
 	prediction, verdict, _ := strings.Cut(out.String(), "**Checked**")
-	if !strings.Contains(prediction, "| 2,000 | 0.07 CPUs") || !strings.Contains(verdict, "off by +38 %") {
+	if !strings.Contains(prediction, "| 2,000 | 0.06 CPUs") || !strings.Contains(verdict, "off by +28 %") {
 		t.Errorf("got\n%s", &out)
 	}
 
