@@ -113,6 +113,9 @@ func Open(cfg Config, id datadir.Identity) (*DB, error) {
 	if err := removeEmptyLogs(d.dir); err != nil {
 		return nil, fmt.Errorf("persistence: %w", err)
 	}
+	if err := d.closeIfNothingIsLogged(); err != nil {
+		return nil, fmt.Errorf("persistence: %w", err)
+	}
 	ids, err := TableIDs(d.dir)
 	if err != nil {
 		return nil, fmt.Errorf("persistence: %w", err)
@@ -142,6 +145,19 @@ func Open(cfg Config, id datadir.Identity) (*DB, error) {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
+}
+
+// closeIfNothingIsLogged marks a crashed directory as closed if its logs hold no commit. Badger deletes such logs before it
+// creates the next one, and another crash in between must not look like the loss of a log.
+func (d *DB) closeIfNothingIsLogged() error {
+	if d.id.State != datadir.StateInUse {
+		return nil
+	}
+	if logged, err := logsHoldCommit(d.dir); logged || err != nil {
+		return err
+	}
+	d.id.State = datadir.StateClosed
+	return datadir.WriteIdentity(d.cfg.Dir, d.id)
 }
 
 // claim writes the identity into a new database, and marks the directory as in use.

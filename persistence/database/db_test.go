@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"go.uber.org/goleak"
@@ -68,6 +69,44 @@ func TestFailedCompactionLetsTheNextOneBegin(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = d.Close() // the store has failed
+}
+
+// After a crash, Badger deletes a log without commits before it creates the next one.
+func TestCrashWhileBadgerOpensIsNoDamage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		commit bool
+		want   error
+	}{"a log without commits": {false, nil}, "a log with a commit": {true, datadir.ErrDamaged}} {
+		t.Run(name, func(t *testing.T) {
+			data, crashed, crashedAgain := t.TempDir(), t.TempDir(), t.TempDir()
+			first := testDB(t, data, nil)
+			testkit.Must(t, first.Close())
+			running, err := Open(first.cfg, first.id)
+			testkit.Must(t, err)
+			if tc.commit {
+				testkit.Must(t, running.Badger.Update(func(txn *badger.Txn) error { return txn.Set([]byte("key"), nil) }))
+			}
+			testkit.Must(t, os.CopyFS(crashed, os.DirFS(data)))
+			cfg, id := running.cfg, running.id
+			testkit.Must(t, running.Close())
+
+			cfg.Dir = crashed
+			cfg.Tune = func(*badger.Options) { testkit.Must(t, os.CopyFS(crashedAgain, os.DirFS(crashed))) }
+			again, err := Open(cfg, id)
+			testkit.Must(t, err)
+			testkit.Must(t, again.Close())
+
+			_, logs, err := logFiles(filepath.Join(crashedAgain, datadir.BadgerDir))
+			testkit.Must(t, err)
+			testkit.Must(t, os.Remove(logs[0]))
+			cfg.Dir = crashedAgain
+			id, err = datadir.Identify(crashedAgain, time.Now(), nil)
+			testkit.Must(t, err)
+			if err := Examine(cfg, id); !errors.Is(err, tc.want) {
+				t.Errorf("without the log: got %v, want %v", err, tc.want)
+			}
+		})
+	}
 }
 
 // A program may use a Badger database of its own in the same process as a store.

@@ -96,6 +96,24 @@ func logFiles(dir string) (empty, written []string, err error) {
 	return empty, written, nil
 }
 
+// logsHoldCommit reports whether one of the verified write-ahead logs has a complete transaction.
+func logsHoldCommit(dir string) (bool, error) {
+	_, logs, err := logFiles(dir)
+	if err != nil {
+		return false, err
+	}
+	for _, name := range logs {
+		b, err := os.ReadFile(name)
+		if err != nil {
+			return false, err
+		}
+		if end, _, _ := walkLog(b, func(logRecord) {}); end > logHeader {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
 // removeEmptyLogs deletes the empty log files that a crash can leave, because Badger refuses to open them.
 func removeEmptyLogs(dir string) error {
 	empty, _, err := logFiles(dir)
