@@ -8,6 +8,7 @@ import (
 
 	. "rollcall/actors/actortest"
 	"rollcall/persistence/storetest"
+	"rollcall/persistence/table/policy"
 	"rollcall/presence"
 	"rollcall/test/testkit"
 )
@@ -26,6 +27,24 @@ func numbered(n int) (t presence.TenantID) {
 	binary.BigEndian.PutUint32(t[:], uint32(n)+1)
 	t[15] = 1
 	return t
+}
+
+// A policy that is older than the default's row would inherit the default in place of the built-in value.
+func TestAPolicyThatIsWrittenRightAfterTheStartOverridesTheDefault(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		node := n.Add("n1", 1, nil)
+		n.Members("n1")
+		Wait(time.Second)
+		policies := node.System.Data.Policies
+		policies.UseDefaults(policy.Defaults{Policy: presence.Policy{Privacy: true}, Names: []string{"privacyMode"}})
+		_, err := node.SetPolicy(t.Context(), presence.DefaultPolicy(numbered(1)))
+		testkit.Must(t, err)
+		Wait(time.Second)
+		policies.StoreDefaults(t.Context())
+		if node.Policy(numbered(1)).Privacy || !node.Policy(numbered(2)).Privacy {
+			t.Errorf("got %+v, and for another tenant %+v", node.Policy(numbered(1)), node.Policy(numbered(2)))
+		}
+	})
 }
 
 // A node that joins learns every policy, however large they are together.

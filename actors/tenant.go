@@ -182,6 +182,9 @@ func (c *tenantClient) setPolicy(ctx context.Context, p presence.Policy, ifMatch
 			return p, err
 		}
 	}
+	if err := c.Env.Policies.FlushDefaults(ctx); err != nil {
+		return p, err
+	}
 	names := policy.NamesToSend(&p, policy.NamesFromContext(ctx))
 	a, err := write.Send[*messages.PolicySet](ctx, c.Writes, mailbox.Tenant(p.Tenant), func(at *messages.WriteStamp) any {
 		return &messages.SetPolicy{Policy: wire, IfMatch: ifMatch, Write: at, Settings: names}

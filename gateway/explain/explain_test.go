@@ -77,10 +77,14 @@ func TestFirstPolicyIsComparedWithTheDefaultPolicy(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.members(w.add())
 		w.System.Data.Policies.UseDefaults(policy.Defaults{Policy: presence.Policy{Privacy: true}, Names: []string{"privacyMode"}})
+		w.System.Data.Policies.StoreDefaults(w.t.Context())
 		wait(time.Minute)
 		w.setPolicy(func(p *presence.Policy) { p.Rules.AwayAfter = time.Hour })
 		wait(time.Minute)
-		w.wantTimeline("00:01 Offline policy: the tenant's policy changes: awayAfter")
+		w.wantTimeline(
+			"00:00 Offline policy: the tenant's policy changes: privacyMode",
+			"00:01 Offline policy: the tenant's policy changes: awayAfter",
+		)
 	})
 }
 

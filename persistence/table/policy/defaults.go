@@ -117,6 +117,7 @@ func (p *Policies) UseDefaults(d Defaults) {
 	p.indexing.Lock()
 	p.own = d
 	p.indexing.Unlock()
+	p.ownPending.Store(len(d.Names) > 0)
 	p.reindex()
 }
 
@@ -131,14 +132,27 @@ const storeDefaultsEvery = 200 * time.Millisecond
 
 // StoreDefaults writes this node's own choice for the other nodes, and returns when that is done or ctx has ended.
 func (p *Policies) StoreDefaults(ctx context.Context) {
-	if len(p.own.Names) == 0 {
-		return
-	}
-	for p.writeCutoffs(ctx, p.defaultCutoffRows) != nil || !table.InForce(p.defaultRows.Write(ctx, p.putDefaults)) {
+	for p.FlushDefaults(ctx) != nil {
 		if pause.For(ctx, storeDefaultsEvery) != nil {
 			return
 		}
 	}
+}
+
+// FlushDefaults makes one attempt to write this node's own choice, unless that is done. Call it before a write of a policy,
+// which would otherwise be older than the rows and inherit their settings.
+func (p *Policies) FlushDefaults(ctx context.Context) error {
+	if !p.ownPending.Load() {
+		return nil
+	}
+	if err := p.writeCutoffs(ctx, p.defaultCutoffRows); err != nil {
+		return err
+	}
+	if err := p.defaultRows.Write(ctx, p.putDefaults); !table.InForce(err) {
+		return err
+	}
+	p.ownPending.Store(false)
+	return nil
 }
 
 func (p *Policies) putDefaults(tx *table.Tx) error {

@@ -48,9 +48,10 @@ type Policies struct {
 	settings    *table.Section
 	cutoffs     *table.Section
 
-	current  atomic.Pointer[index]
-	indexing sync.Mutex // serializes the changes of current
-	own      Defaults
+	current    atomic.Pointer[index]
+	indexing   sync.Mutex // serializes the changes of current
+	own        Defaults
+	ownPending atomic.Bool // own is not stored yet
 }
 
 // index holds the policies in force, for the reads of every fan-out. It is immutable.
