@@ -18,6 +18,7 @@ import (
 	"rollcall/persistence/table"
 	"rollcall/persistence/table/dirstore"
 	"rollcall/presence"
+	"rollcall/presence/policysetting"
 )
 
 const (
@@ -101,14 +102,24 @@ func (h *healthRoutes) figures(r *ClusterReport) health.Figures {
 func (h *healthRoutes) tenants() (t health.Tenants) {
 	policies := h.view.actors.Data.Policies
 	if policies.HasDefaults() {
-		p := policies.Default()
-		p.Version = 0
-		if p.Federation == presence.Unchosen { // as a node of 1.1.0 sums the same default policy
-			p.Federation = presence.Open
-		}
-		t.DefaultPolicy = fmt.Sprintf("%016x", table.Hash(fmt.Append(nil, fromPolicy(&p))))
+		t.DefaultPolicy = sumOfDefault(policies.Default())
 	}
 	return t
+}
+
+// sumOfDefault returns the checksum by which members compare their default policies. A member of 1.1.0 gets the same for the
+// same settings, so a newer setting counts only if it is changed.
+func sumOfDefault(p presence.Policy) string {
+	if p.Federation == presence.Unchosen {
+		p.Federation = presence.Open
+	}
+	values := []string{presence.Version(0).String()}
+	for _, s := range policysetting.All {
+		if s.Name != "background" || p.Background != presence.DefaultPolicy(p.Tenant).Background {
+			values = append(values, fmt.Sprint(formatSetting(s, &p)))
+		}
+	}
+	return fmt.Sprintf("%016x", table.Hash([]byte("{"+strings.Join(values, " ")+"}")))
 }
 
 func (h *healthRoutes) localHealth(ctx context.Context, _ struct{}) (health.Figures, error) {
