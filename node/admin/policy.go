@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rollcall/actors"
+	"rollcall/cluster/topology"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/internal/limit"
@@ -27,7 +28,7 @@ import (
 )
 
 // policyJSON is the JSON form of a tenant's policy. In a PUT, omitted fields are those of the default policy, unless
-// that would reveal more, and the version is ignored.
+// that would reveal more, and the version is no condition.
 type policyJSON struct {
 	Version        string     `json:"version"`
 	Org            string     `json:"org"`
@@ -43,7 +44,7 @@ type policyJSON struct {
 	Grace          string     `json:"grace"`
 	ChangeInterval string     `json:"changeInterval"`
 	History        string     `json:"history"`
-	Background     string     `json:"background"`
+	Background     string     `json:"background,omitempty"`
 	Quotas         quotasJSON `json:"quotas"`
 }
 
@@ -177,8 +178,13 @@ func (a *policies) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		front.WriteError(w, a.front.Actor(err))
 		return
 	}
+	answer := fromPolicy(&p)
+	data := a.front.Actors.Data
+	if data.Table.Older(topology.BackgroundProtocol) != "" && p.Background == data.Policies.Default().Background {
+		answer.Background = "" // that member refuses a PUT that has the field
+	}
 	w.Header().Set("ETag", `"`+p.Version.String()+`"`)
-	front.WriteJSON(w, http.StatusOK, fromPolicy(&p))
+	front.WriteJSON(w, http.StatusOK, answer)
 }
 
 func (a *policies) serve(w http.ResponseWriter, r *http.Request) (none presence.Policy, err error) {
@@ -264,6 +270,15 @@ func (a *policies) set(r *http.Request, p presence.Policy, named restriction.Nam
 	if versions, anyVersion := parseTags(tags); tags != "" && !anyVersion {
 		return a.setIf(r.Context(), p, named, versions)
 	}
+	if slices.Contains(named, "version") { // the caller has read the policy
+		stored, err := a.front.Actors.KnownPolicy(p.Tenant)
+		if err == nil {
+			p, err = a.writtenBack(stored, p)
+		}
+		if err != nil {
+			return p, err
+		}
+	}
 	ctx := policy.NewContext(r.Context(), named)
 	if named.Complete() {
 		return a.front.Actors.SetPolicy(ctx, p)
@@ -288,11 +303,11 @@ func (a *policies) setIf(ctx context.Context, p presence.Policy, named restricti
 		}
 		stored, err = a.front.Actors.KnownPolicy(p.Tenant)
 	}
+	if err == nil {
+		p, err = a.writtenBack(stored, p)
+	}
 	if err != nil {
 		return p, err
-	}
-	if stored.Federation == presence.Unchosen && p.Federation == presence.AllowList && len(p.List) == 0 {
-		p.Federation = presence.Unchosen
 	}
 	if err := checkOmissions(stored, p, named); err != nil {
 		if !slices.Contains(versions, stored.Version) {
@@ -301,6 +316,21 @@ func (a *policies) setIf(ctx context.Context, p presence.Policy, named restricti
 		return p, err
 	}
 	return a.front.Actors.SetPolicyIf(policy.NewContext(ctx, nil), p, versions)
+}
+
+// writtenBack returns what p means if the caller has read it first. Repeating what a node shows for an unchosen federation
+// chooses nothing.
+func (a *policies) writtenBack(stored, p presence.Policy) (presence.Policy, error) {
+	if stored.Federation != presence.Unchosen || len(p.List) > 0 {
+		return p, nil
+	}
+	if p.Federation == presence.Open { // a member of 1.1.0 shows it so, and only the caller knows whether it is meant
+		return p, a.front.Actors.Data.Table.Require(topology.RestrictionsProtocol, "shows this tenant as open although nobody has opened it")
+	}
+	if p.Federation == presence.AllowList {
+		p.Federation = presence.Unchosen
+	}
+	return p, nil
 }
 
 func checkOmissions(stored, proposed presence.Policy, named restriction.Names) error {

@@ -141,6 +141,7 @@ var lookSteps = map[string]func(*scene, step, []*node) error{
 	"obeyed":      func(p *scene, st step, _ []*node) error { return p.obeyed(st.time) },
 	"intact":      func(p *scene, st step, _ []*node) error { return p.intact(st.time) },
 	"crosswrite":  func(p *scene, _ step, _ []*node) error { return p.crosswrite() },
+	"rewrite":     func(p *scene, _ step, n []*node) error { return p.rewritePolicy(n[0], n[1]) },
 	"together":    func(p *scene, st step, _ []*node) error { return p.together(st.time) },
 	"stayed":      func(p *scene, _ step, _ []*node) error { return p.visitors.stayed() },
 	"intruder":    func(p *scene, st step, _ []*node) error { return p.intruder(st.word) },

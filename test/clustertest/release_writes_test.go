@@ -312,6 +312,27 @@ func (w *crossWriter) setPrivacy(n *node, on bool) error {
 	return nil
 }
 
+// rewritePolicy reads a new tenant's policy at one release and writes it back at the other, as a program behind a balancer does.
+func (p *scene) rewritePolicy(current, older *node) error {
+	p.rounds++
+	ctx := p.t.Context()
+	w, err := newCrossWriter(ctx, p.cluster, current, p.rounds<<8)
+	if err != nil {
+		return err
+	}
+	rewrite := func(from, to *node) error {
+		read, err := p.cluster.ask(ctx, from.url(w.policyPath()), &request{token: w.app()})
+		if err == nil {
+			_, err = fetch(ctx, p.cluster.http, to.url(w.policyPath()), &request{method: http.MethodPut, json: string(read), token: w.app()})
+		}
+		return err
+	}
+	if err := rewrite(older, current); err == nil || !strings.Contains(err.Error(), "older_member") {
+		return errors.Join(errors.New("a policy that the older node shows as open was not refused with older_member"), err)
+	}
+	return rewrite(current, older)
+}
+
 func (w *crossWriter) hasPrivacy(n *node) (bool, error) {
 	p, err := w.policy(n)
 	return p.PrivacyMode, err

@@ -103,6 +103,7 @@ var verbs = map[string]string{
 	"store":       "NODES",                      // through each of them a new tenant stores belongings of every kind
 	"intact":      "within D",                   // every node has all belongings, and their subscribers are still called
 	"crosswrite":  "",                           // every kind of write goes through every gateway to every owner, and replaces the one before
+	"rewrite":     "NODE NODE",                  // a policy is read at a new node and written at an old one, and the other way round
 	"rooms":       "N",                          // visitors at every gateway enter so many rooms; one at each knows no other address
 	"mingle":      "",                           // each visitor changes their data everywhere, and leaves one room
 	"together":    "within D",                   // every visitor who can reach a node sees exactly the others who can, with their data

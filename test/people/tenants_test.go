@@ -74,6 +74,7 @@ func TestATenantIsShownOnlyToThoseThatItsPolicyNames(t *testing.T) {
 	two.has(read, `"federation":"allowList","tenants":\[\]`)
 	written, _ := two.send("PUT", path, key, read[strings.Index(read, "{"):], front.TenantHeader, "globex", "If-Match", field(read, "version"))
 	two.has(written, "^200")
+	two.has(two.in("globex", "PUT", path, key, written[strings.Index(written, "{"):]), "^200")
 	change("tenant=acme&set=tenants=" + field(two.get("/v1/me", partner), "tenant"))
 	one.eventually(target, partner, `"Available"`)
 	two.has(two.get(target, stranger), `"PresenceUnknown"`)
