@@ -155,6 +155,14 @@ func TestChartRendersTheFirstBackup(t *testing.T) {
 	}
 }
 
+// With --reuse-values, a release that began with 1.1.0 still names the replaced data in restore.reapply.
+func TestChartUndoesRestrictionsWithTheValuesOfTheLastRelease(t *testing.T) {
+	begin(t)
+	values := "restore.from=-,restore.undoRestrictions=true,restore.reapply={/var/lib/rollcall/data,/backups/new}"
+	args := render(t, values)["Job/rollcall-restore"].at("spec.template.spec.containers").list()[0].text("args")
+	has(t, args, "--undo-restrictions --reapply=/backups/new -")
+}
+
 func TestChartRunsConnectors(t *testing.T) {
 	begin(t)
 	if _, ok := render(t, "podMonitor.enabled=true")["Deployment/rollcall-connectors"]; ok {

@@ -21,7 +21,8 @@ spec:
             {{- if .incomplete }}
             - --incomplete
             {{- end }}
-            {{- range .reapply }}
+            {{- /* helm upgrade --reuse-values from 1.1.0 names the replaced data here, which undoRestrictions decides. */}}
+            {{- range without (.reapply | default list) "/var/lib/rollcall/data" }}
             - {{ printf "--reapply=%s" . | quote }}
             {{- end }}
             {{- if .identitySecret }}
