@@ -29,11 +29,10 @@ func (s *Flags) recordRelease(log *slog.Logger) {
 	}
 }
 
-// UpgradeSteps returns the steps of docs/upgrading.md that may apply to this node, until this release has started on its data
-// directory. Without a store there may be no upgrade, so it then names only settings whose meaning has changed.
+// UpgradeSteps returns the steps of docs/upgrading.md that may apply to this node, unless it is upgraded. Without a store
+// there may be no upgrade, so it then names only settings whose meaning has changed.
 func (s *Flags) UpgradeSteps() []string {
-	_, err := os.Stat(filepath.Join(s.Data, releaseFile))
-	if dev, _ := s.mode(); err == nil || dev { // Verify reports the error of the mode
+	if dev, _ := s.mode(); dev || s.upgraded() { // Verify reports the error of the mode
 		return nil
 	}
 	steps := s.stepsForSettings()
@@ -43,22 +42,34 @@ func (s *Flags) UpgradeSteps() []string {
 	return steps
 }
 
+// upgraded reports whether this release has started on the data directory, and no rollback has followed.
+func (s *Flags) upgraded() bool {
+	_, err := os.Stat(filepath.Join(s.Data, releaseFile))
+	return err == nil && (!datadir.HoldsStore(s.Data) || datadir.Migrated(s.Data))
+}
+
 func (s *Flags) stepsForSettings() (steps []string) {
 	if s.ownTokens() && !s.TokenStrict {
 		steps = append(steps, "a user's own token can do only what the backend wrote into it, and these users' personal keys end: "+
 			"sign \"sees\" or a \"scope\" that allows reading, and try that on 1.1.0 with token-strict: true")
 	}
-	if s.schemes().SeveralTenants() && !s.decidesFederation() {
-		steps = append(steps, "a tenant is shown only to tenants that its policy names: if yours shall see each other, "+
-			"set default-policy: federation=open")
+	if s.schemes().SeveralTenants() {
+		steps = append(steps, s.stepsForTenants()...)
 	}
 	return steps
 }
 
-// decidesFederation reports whether the default policy has the same effect on other tenants as it had in 1.1.0.
-func (s *Flags) decidesFederation() bool {
+func (s *Flags) stepsForTenants() []string {
 	d, _ := s.defaults() // Verify reports the error
-	return d.Policy.Privacy || slices.ContainsFunc(d.Names, func(name string) bool { return strings.EqualFold(name, "federation") })
+	switch {
+	case slices.ContainsFunc(d.Names, func(name string) bool { return strings.EqualFold(name, "federation") }):
+		return nil
+	case d.Policy.Privacy:
+		return []string{"privacyMode=false alone no longer shows a tenant to others: if you have set it for some, " +
+			"run rollcall policy set --tenant T federation=open tenants="}
+	}
+	return []string{"a tenant is shown only to tenants that its policy names: if yours shall see each other, " +
+		"set default-policy: federation=open"}
 }
 
 func (s *Flags) stepsForStore() (steps []string) {
@@ -85,6 +96,9 @@ func (s *Flags) stepsForStore() (steps []string) {
 	if len(s.Issuer) > 0 && s.LDAPURL == "" {
 		steps = append(steps, "personal keys and calendar links rest 45 days after their owner's last sign-in: "+
 			"list people who do not sign in by CSV, SCIM or LDAP")
+	}
+	if s.DirectoryOn && s.LDAPURL == "" {
+		steps = append(steps, "an import takes a date for the last working day, and needs --encoding windows-1252 for Excel's plain CSV")
 	}
 	if s.LDAPURL != "" && s.LDAPTeams == "auto" && s.LDAPGroupsFilter == "" {
 		steps = append(steps, "the teams from LDAP are its departments, even if they have been its groups so far: to keep those, set ldap-teams: groups")

@@ -115,7 +115,7 @@ func (m *Import) warnOfStates() {
 	}{
 		{m.stillIn, "Not deactivated, because SCIM or LDAP provides them: %s. Deactivate them there."},
 		{m.undated, "The leaving date has no effect, because SCIM or LDAP provides them: %s. Deactivate them there on that day."},
-		{m.newHolders, "Given a new user id, because their address or login name has been another person's: %s."},
+		{m.newHolders, "Given a new user id, because their address or login name is taken to have been another person's: %s."},
 	} {
 		if w.people.Count > 0 {
 			m.Warnings = append(m.Warnings, fmt.Sprintf(w.format, w.people))

@@ -213,5 +213,5 @@ func (s *setup) showNextSteps(token string) {
 	if s.Provider == ownBackend.name {
 		s.showSigning()
 	}
-	s.say("\nNothing is backed up yet. To set up daily backups, see /usr/share/doc/rollcall/docs/backup.md.")
+	s.say("\nSetup does not turn on daily backups. For that, see /usr/share/doc/rollcall/docs/backup.md.")
 }
