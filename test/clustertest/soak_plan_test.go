@@ -108,7 +108,7 @@ func newSoakPlan(seed uint64, length time.Duration) (*soakPlan, error) {
 	return plan, nil
 }
 
-// rollingSteps pauses between the nodes, as docs/upgrading.md asks where logins have to wait.
+// rollingSteps pauses between the nodes, so that the logins which had to wait are done.
 func rollingSteps(nodes []string, program string) string {
 	var steps []string
 	for _, n := range nodes {
