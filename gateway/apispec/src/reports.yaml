@@ -3,9 +3,9 @@ components:
   schemas:
     Policy:
       type: object
-      description: An answer has every field. Durations are ISO 8601.
+      description: An answer has every field, except `background` while a node of 1.1.0 is a member. Durations are ISO 8601.
       properties:
-        version: {$ref: "#/components/schemas/Version", description: Ignored in a request. Use If-Match.}
+        version: {$ref: "#/components/schemas/Version", description: "In a request it says that the policy was read, so that repeating an empty allow list that nobody chose changes nothing. It is no condition: use If-Match."}
         org: {type: string, description: The name in the URLs of endpoints.}
         federation: {type: string, x-extensible-enum: [open, allowList, blockList]}
         tenants: {type: array, items: {type: string}, description: The GUIDs on the allow list or block list.}
