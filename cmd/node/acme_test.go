@@ -21,7 +21,7 @@ import (
 
 func TestAutomaticHTTPS(t *testing.T) {
 	t.Parallel()
-	port := nodetest.FreePort(t)
+	port := testkit.FreePort(t)
 	ca, address := nodetest.StartPebble(t, port, 90*24*time.Hour), fmt.Sprint("127.0.0.1:", port)
 	flags := []string{
 		"--dev", "--data=" + filepath.Join(t.TempDir(), "data"), "--public-url=https://localhost",

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"net"
 	"net/http"
 	"testing"
 
@@ -10,18 +9,16 @@ import (
 
 func TestPlainHTTPIsRedirectedToThePublicURL(t *testing.T) {
 	t.Chdir(t.TempDir())
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testkit.Must(t, err)
-	testkit.Must(t, l.Close())
+	plain := testkit.FreeAddress(t)
 	issuer, _ := startIssuer(t)
-	configured(t, "issuer: "+issuer+"\naudience: api\ntenant: example\npublic-url: https://presence.example\nredirect-listen: "+l.Addr().String())
+	configured(t, "issuer: "+issuer+"\naudience: api\ntenant: example\npublic-url: https://presence.example\nredirect-listen: "+plain)
 	for _, c := range [][4]string{
 		{"GET", "/?team=a%20b", "", "https://presence.example/?team=a%20b"},
 		{"GET", "//other.example/x", "", "https://presence.example//other.example/x"},
 		{"GET", "/v1/me", "Bearer secret", ""},
 		{"POST", "/v1/publish", "", ""},
 	} {
-		r, _ := http.NewRequest(c[0], "http://"+l.Addr().String()+c[1], nil)
+		r, _ := http.NewRequest(c[0], "http://"+plain+c[1], nil)
 		r.Host = "other.example"
 		r.Header.Set("Authorization", c[2])
 		answer, err := http.DefaultTransport.RoundTrip(r)

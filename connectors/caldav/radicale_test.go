@@ -5,7 +5,6 @@ package caldav
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -47,14 +46,10 @@ type radicale struct {
 
 func startRadicale(t *testing.T) *radicale {
 	program := testkit.Program(t, "radicale")
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = free.Close()
+	address := testkit.FreeAddress(t)
 	users := writeFile(t, "ada:x\nbert:x\ncleo:x\nrollcall:"+calendartest.Secret+"\n")
 	config := fmt.Sprintf("[server]\nhosts = %s\n[auth]\ntype = htpasswd\nhtpasswd_filename = %s\nhtpasswd_encryption = plain\ndelay = 0\n"+
-		"[rights]\ntype = from_file\nfile = %s\n[storage]\nfilesystem_folder = %s\n", free.Addr(), users, writeFile(t, rights), t.TempDir())
+		"[rights]\ntype = from_file\nfile = %s\n[storage]\nfilesystem_folder = %s\n", address, users, writeFile(t, rights), t.TempDir())
 	ctx, cancel := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(ctx, program, "--config", writeFile(t, config))
 	cmd.Stderr = t.Output()
@@ -63,9 +58,9 @@ func startRadicale(t *testing.T) *radicale {
 	}
 	t.Cleanup(func() { cancel(); _ = cmd.Wait() })
 	transport := &http.Transport{DisableKeepAlives: true}
-	s := &radicale{t: t, direct: "http://" + free.Addr().String(), client: &http.Client{Transport: transport}}
+	s := &radicale{t: t, direct: "http://" + address, client: &http.Client{Transport: transport}}
 	testkit.Await(t, func() error { return s.try("ada", "OPTIONS", "/", "") })
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: free.Addr().String()})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy.Transport = transport
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.requests.Add(1); r.Method == "REPORT" {

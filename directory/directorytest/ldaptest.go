@@ -69,15 +69,13 @@ func StartLDAP(t *testing.T, settings, ldif string) LDAPServer {
 		return cmd
 	}
 	testkit.Must(t, slapd("-T", "add", "-q", "-l", dir+"/data.ldif").Run())
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	testkit.Must(t, err)
-	testkit.Must(t, free.Close())
-	s := LDAPServer{URL: "ldap://" + free.Addr().String(), CAFile: dir + "/tls/ldap/ca.pem", PasswordFile: dir + "/password"}
+	address := testkit.FreeAddress(t)
+	s := LDAPServer{URL: "ldap://" + address, CAFile: dir + "/tls/ldap/ca.pem", PasswordFile: dir + "/password"}
 	server := slapd("-d", "0", "-h", s.URL)
 	testkit.Must(t, server.Start())
 	t.Cleanup(func() { _ = server.Wait() }) // the end of the test's context has killed it
 	testkit.Await(t, func() error {
-		conn, err := net.Dial("tcp", free.Addr().String())
+		conn, err := net.Dial("tcp", address)
 		if err != nil {
 			return err
 		}

@@ -7,7 +7,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -33,15 +32,6 @@ type Pebble struct {
 	management string
 }
 
-// FreePort returns a port of 127.0.0.1 that was free a moment ago.
-func FreePort(t testing.TB) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testkit.Must(t, err)
-	testkit.Must(t, l.Close())
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // StartPebble runs an authority that validates every order, at the given port in place of 443. Order only the name localhost.
 func StartPebble(t testing.TB, port int, lifetime time.Duration) *Pebble {
 	t.Helper()
@@ -54,7 +44,7 @@ func StartPebble(t testing.TB, port int, lifetime time.Duration) *Pebble {
 	donor.Close()
 	key, err := x509.MarshalPKCS8PrivateKey(donor.TLS.Certificates[0].PrivateKey)
 	testkit.Must(t, err)
-	listen, management := fmt.Sprint("127.0.0.1:", FreePort(t)), fmt.Sprint("127.0.0.1:", FreePort(t))
+	listen, management := testkit.FreeAddress(t), testkit.FreeAddress(t)
 	a := &Pebble{
 		Directory: "https://" + listen + "/dir", CAFile: save("cert.pem", encode(donor.Certificate())), Roots: x509.NewCertPool(),
 		client: donor.Client(), management: "https://" + management,

@@ -152,7 +152,7 @@ func TestInATerminalWithOwnTokens(t *testing.T) {
 
 func TestInATerminalWithDexAndPasswords(t *testing.T) {
 	t.Parallel()
-	m, dexPort := newMachine(t), portOf(freeAddress(t))
+	m, dexPort := newMachine(t), portOf(testkit.FreeAddress(t))
 	cert, key := m.certificate(time.Now())
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(m.read("ca/ca.pem")))
@@ -215,7 +215,7 @@ func TestWithFlagsAutomaticHTTPSAndDexOnLDAP(t *testing.T) {
 	t.Parallel()
 	const person = "dn: uid=%[1]s," + directorytest.Base + "\nobjectClass: inetOrgPerson\nuid: %[1]s\ncn: %[2]s\nsn: x\nmail: %[1]s@example.com\nuserPassword: secret\n\n"
 	ldap := directorytest.StartLDAP(t, "", fmt.Sprintf(person, "ada", "Ada Example")+fmt.Sprintf(person, "bob", "Bob Example"))
-	m, dexPort := newMachine(t), portOf(freeAddress(t))
+	m, dexPort := newMachine(t), portOf(testkit.FreeAddress(t))
 	port, _ := strconv.Atoi(portOf(m.listen))
 	ca := nodetest.StartPebble(t, port, 90*24*time.Hour)
 	m.trust(ca.Roots)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
@@ -103,16 +102,10 @@ type machine struct {
 
 func newMachine(t *testing.T) *machine {
 	jar, _ := cookiejar.New(nil)
-	m := &machine{t, t.TempDir(), freeAddress(t), freeAddress(t), &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}}
+	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}
+	m := &machine{t, t.TempDir(), testkit.FreeAddress(t), testkit.FreeAddress(t), browser}
 	m.write("secret.txt", "\ufeff"+clientSecret+"\r\n")
 	return m
-}
-
-func freeAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testkit.Must(t, err)
-	testkit.Must(t, l.Close())
-	return l.Addr().String()
 }
 
 func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }

@@ -153,15 +153,4 @@ func (s *Server) command(program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// freePort returns a port that is free for both UDP and TCP.
-func (s *Server) freePort() (port string) {
-	testkit.Eventually(s.t, "a port is free", func() bool {
-		tcp, err := net.Listen("tcp", "127.0.0.1:0")
-		testkit.Must(s.t, err)
-		defer func() { _ = tcp.Close() }()
-		port = strconv.Itoa(tcp.Addr().(*net.TCPAddr).Port)
-		udp, err := net.ListenPacket("udp", tcp.Addr().String())
-		return err == nil && udp.Close() == nil
-	})
-	return port
-}
+func (s *Server) freePort() string { return strconv.Itoa(testkit.FreePort(s.t)) }
