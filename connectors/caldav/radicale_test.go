@@ -3,8 +3,10 @@
 package caldav
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -66,6 +68,9 @@ func startRadicale(t *testing.T) *radicale {
 		if s.requests.Add(1); r.Method == "REPORT" {
 			s.events.Add(1)
 		}
+		// The server closes a request's body when a long answer begins. A proxy that still reads it then cuts the answer off.
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(front.Close)
