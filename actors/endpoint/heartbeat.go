@@ -215,8 +215,9 @@ func (c *connection) graceStart(now time.Time) time.Time {
 		return c.silentSince.Add(online.QuietTime + silenceLost)
 	case c.silent():
 		return c.silentSince.Add(silenceLost)
-	case c.conn == nil && c.attention == quiet && c.lostBy == online.Dropped && heartbeatDue.After(c.lostAt):
-		// A proxy may have closed only this side. The client finds that out when its heartbeat does not come.
+	case c.conn == nil && c.attention == quiet && c.lostBy.Interrupts() && heartbeatDue.After(c.lostAt):
+		// A proxy may have closed only this side, or the close may not arrive. The client finds that out when its heartbeat
+		// does not come.
 		return heartbeatDue
 	case c.conn == nil && c.lostBy == online.Moved:
 		// The client did not ask to leave, and may first try addresses that do not answer.

@@ -212,9 +212,14 @@ func TestAQuietClientThatPingsKeepsItsStoredList(t *testing.T) {
 	})
 }
 
-// A proxy may close only the node's side. The client finds that out when its heartbeat does not come.
+// A proxy may close only the node's side, and a node that is cut off closes in vain. The client finds that out when its
+// heartbeat does not come.
 func TestTheGraceOfAQuietDeviceThatIsDroppedBeginsWhenItCanKnow(t *testing.T) {
-	for cause, lasts := range map[online.Cause]time.Duration{online.Dropped: 35 * time.Second, online.Closed: 15 * time.Second} {
+	const later, atOnce = 35 * time.Second, 15 * time.Second
+	for cause, lasts := range map[online.Cause]time.Duration{
+		online.Dropped: later, online.NodeShutdown: later, online.NodePaused: later, online.Slow: later, online.TokenExpired: later,
+		online.Closed: atOnce, online.Revoked: atOnce,
+	} {
 		Virtually(t, func(t *testing.T, w *World, _ *MemoryStore) {
 			alice, bob := w.Connect(Alice, "tab"), w.Connect(Bob, "desk")
 			alice.Session(presence.Web, presence.Busy, presence.ActBusy)

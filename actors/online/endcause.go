@@ -4,7 +4,6 @@ package online
 //
 // A front end or an endpoint knows why a connection ended, and the endpoint reports that in its
 // statement. The user's owner adds the loss of a gateway, and records the cause in the history when the session ends.
-// The cause explains a presence and never affects it.
 
 // Cause is the reason why a device is absent.
 type Cause uint8
@@ -56,6 +55,11 @@ var causes = [...]struct {
 	NodeLost:       {name: "nodeLost", text: "died, restarted or was cut off", ofNode: true},
 	NodePaused:     {name: "nodePaused", text: "was paused", ofNode: true},
 	Moved:          {name: "moved", text: "sent it away to spread the clients, and it did not connect again", ofNode: true},
+}
+
+// Interrupts reports whether a connection has ended against the will of a device that may come back.
+func (c Cause) Interrupts() bool {
+	return c == Dropped || c == Slow || c == TokenExpired || c == NodeShutdown || c == NodePaused
 }
 
 // String returns the name of the cause in JSON, or "" for UnknownCause.
