@@ -144,7 +144,7 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 			// The envelope's delay is not added. It is an estimate, and two nodes would raise each other's lead by its error.
 			p.config.Clock.Reach(time.UnixMilli(int64(e.Time) + int64(e.Lead)))
 		}
-		if e.Sent > p.age()-n.since {
+		if p.waitedOutAFault(n, e.Sent) {
 			releaseWatchers(e)
 		}
 		p.config.Node.Receive(n.member.ID, e)
@@ -164,8 +164,15 @@ func (p *Peers) accept(n *peer, e *messages.Envelope, size int) {
 	}
 }
 
-// releaseWatchers replaces the states of an envelope that has waited out a partition by requests to register again. The
-// watchers would otherwise be shown each old state before the present one.
+// waitedOutAFault reports whether another node may have served a peer's users since it sent an envelope that is late by so
+// many milliseconds. The peer was then no member, or was silent for longer than a busy one is.
+func (p *Peers) waitedOutAFault(n *peer, lateMS uint64) bool {
+	late := time.Duration(lateMS) * time.Millisecond
+	return lateMS > p.age()-n.since || late >= maxPatience && n.out.suspectedWithin(late)
+}
+
+// releaseWatchers replaces the states of an envelope by requests to register again. The watchers would otherwise be shown
+// each old state before the present one.
 func releaseWatchers(e *messages.Envelope) {
 	for i, m := range e.Notifies {
 		e.Notifies[i] = &messages.Notify{Publisher: m.Publisher, Endpoints: m.Endpoints, Released: true}

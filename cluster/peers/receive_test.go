@@ -277,3 +277,39 @@ func TestStatesFromBeforeAPeersReturnOnlyReleaseTheirWatchers(t *testing.T) {
 		})
 	}
 }
+
+// A stand-in may have served the users meanwhile, although gossip has kept the peer. Lateness alone is only overload.
+func TestStatesThatASilenceHasHeldUpOnlyReleaseTheirWatchers(t *testing.T) {
+	for name, c := range map[string]struct {
+		silent, answersFirst bool
+		late                 time.Duration
+		released             bool
+	}{
+		"held up":                        {silent: true, late: 3 * time.Second, released: true},
+		"held up, and behind the answer": {silent: true, answersFirst: true, late: 3 * time.Second, released: true},
+		"hardly held up":                 {silent: true, late: time.Second},
+		"only late":                      {late: 3 * time.Second},
+	} {
+		withPair(t, func(t *testing.T, net *fakeNet, a, b *fakeNode) {
+			sleep(10 * time.Second)
+			send(t, a, b, 11, 1)
+			sleep(time.Second)
+			net.set(hang, b, a, c.silent)
+			send(t, b, a, 0, 1)
+			sleep(4 * time.Second)
+			if c.answersFirst {
+				net.set(hang, b, a, false)
+				sleep(100 * time.Millisecond)
+			}
+
+			from := b.Peers.roster.Load().byID["a"]
+			b.Peers.accept(from, &messages.Envelope{
+				Stream: from.in.done.stream, Seq: from.in.done.seq + 1, Sent: a.Peers.age() - uint64(c.late.Milliseconds()),
+				Notifies: []*messages.Notify{{Version: 1, Endpoints: []uint32{7}}},
+			}, 0)
+			if got := b.seen().states; len(got) != 1 || got[0].Released != c.released {
+				t.Errorf("%s: the node got %v", name, got)
+			}
+		})
+	}
+}

@@ -19,6 +19,7 @@ const (
 type suspicion struct {
 	suspected bool
 	since     time.Time           // when the suspicion began
+	ended     time.Time           // when the last one ended
 	asked     bool                // a probe is wanted, to see whether the peer responds
 	everAcked bool                // the peer's process has acknowledged at least one envelope
 	waiting   bool                // the last check found unacknowledged messages
@@ -65,8 +66,16 @@ func (o *outbox) clearSuspicion() {
 	o.suspicion.everAcked, o.suspicion.asked = true, false
 	if o.suspicion.suspected {
 		o.suspicion.suspected = false
+		o.suspicion.ended = o.peers.config.Now()
 		o.poke()
 	}
+}
+
+// suspectedWithin reports whether the peer has been suspected at some time in the last d.
+func (o *outbox) suspectedWithin(d time.Duration) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.suspicion.suspected || o.peers.config.Now().Sub(o.suspicion.ended) < d
 }
 
 // checkSilence suspects a peer that was silent too long. It returns true if the peer's state has changed since it was
