@@ -21,6 +21,8 @@ func phoneOf(person int) element { return element{name: "phone", person: person}
 // stay is a time in the background.
 type stay struct {
 	name             string
+	person           int
+	began            time.Duration
 	earliest, latest time.Duration // when its time is over
 }
 
@@ -51,13 +53,15 @@ func (p *person) usePhone() {
 
 func (p *person) goToBackground(d time.Duration) *stay {
 	w := p.world
-	s := &stay{name: fmt.Sprintf("background of p%d from %.1f for %v", p.index, w.now().Seconds(), d), earliest: w.now() + d}
+	s := &stay{name: fmt.Sprintf("background of p%d from %.1f for %v", p.index, w.now().Seconds(), d), person: p.index, earliest: w.now() + d}
 	end := w.begin(phoneOf(p.index), s.name)
 	err := p.terminal.Background(context.Background(), d)
 	var at *member
 	w.locked(func() {
 		at = p.terminal.tried
 		p.inBackground = true
+		w.history.at(w.now()).devices[p.index] = p.connection() // it may be back before the next tick
+		s.began = w.now()
 		s.latest = w.now() + d
 		w.history.stays = append(w.history.stays, s)
 	})
@@ -73,6 +77,19 @@ func (h *history) certainStay(person, node int, from, to time.Duration) *stay {
 		return nil
 	}
 	return h.stays[i]
+}
+
+// stayMayBeOver reports whether some node's clock may have ended a phone's stay between from and to, before it was back.
+func (h *history) stayMayBeOver(person int, from, to time.Duration) bool {
+	return slices.ContainsFunc(h.stays, func(s *stay) bool {
+		over := s.earliest - h.skew
+		return s.person == person && over <= to && !h.ever(s.began+tick, max(over, from), func(m *moment) bool { return m.devices[person].up })
+	})
+}
+
+// changedPlace reports whether a phone has gone to the background or has come back between from and to.
+func (h *history) changedPlace(person int, from, to time.Duration) bool {
+	return slices.ContainsFunc(h.writes[phoneOf(person)], func(r *write) bool { return from <= r.sent && r.sent <= to })
 }
 
 // readBackground judges the availability of a phone in the background.

@@ -164,6 +164,7 @@ func bridge(w *world) {
 
 // cutOneWay closes all links of a node in one direction. That is a partition, since no message arrives with its answer.
 func cutOneWay(w *world) {
+	w.locked(func() { w.history.slowDrops = true })
 	all := shuffled(w.dice, w.members())
 	from, to := all[:1], all[1:]
 	if w.dice.oneIn(2) {
@@ -190,7 +191,7 @@ func flap(w *world) {
 
 // relapse cuts a node off after its links have flapped. Gossip then keeps the members on both sides for longer.
 func relapse(w *world) {
-	w.locked(func() { w.history.relapses = true })
+	w.locked(func() { w.history.slowDrops = true })
 	all := shuffled(w.dice, w.members())
 	for range 4 {
 		for _, on := range []bool{true, false} {

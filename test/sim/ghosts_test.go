@@ -49,7 +49,9 @@ func (j *judgement) departure(h *history, d *departure) {
 				}
 			}
 			for _, s := range on {
-				if s.time < d.until && s.time > due(s.time)+delivery && !h.changedSides(watcher, s.time) {
+				// A node that is cut off has a room's first view only when it has given up on the others.
+				cameToCutOff := !h.at(s.time).canTell(watcher) && h.changedSides(watcher, s.connected)
+				if s.time < d.until && s.time > due(s.time)+delivery && !h.changedSides(watcher, s.time) && !cameToCutOff {
 					j.report(finding{it, shownAgain, s.time, watcher, fmt.Sprintf("%s at %.1f, and is back", d.how, d.at.Seconds())})
 				}
 			}
@@ -86,13 +88,18 @@ func (h *history) mayBeLate(d *departure, watcher int, v view, due time.Duration
 	case h.ever(due, sent, func(m *moment) bool { return !m.canTell(watcher) }):
 		// "Within 15 s after a client has reached a healthy node, what it shows equals a read."
 		return recovery
+	case v == inRoom && h.held(watcher, inWatch, sent) > 0:
+		// The same promise. After a reconnect the SDK keeps a member whom the room has not listed, until a watch shows the Offline.
+		reached := h.last(due, func(m *moment) bool { return !m.canTell(watcher) })
+		return max(delivery, reached+recovery-due)
 	}
 	return delivery
 }
 
-// dropping returns how long the others may take to drop a lost node: "6 s if it has just failed repeatedly".
+// dropping returns how long the others may take to drop a lost node: "6 s if it is cut off in one direction only or has just
+// failed repeatedly".
 func (h *history) dropping() time.Duration {
-	if h.relapses {
+	if h.slowDrops {
 		return 6 * time.Second
 	}
 	return dropping
@@ -172,14 +179,16 @@ func (h *history) dueAt(d *departure, node int) time.Duration {
 func (h *history) lostWithGateway(d *departure, node int) time.Duration {
 	up := h.last(d.at, func(m *moment) bool { return m.devices[d.person].up })
 	c := h.at(up).devices[d.person]
+	sentAway := !h.at(up + 2*tick).devices[d.person].silent // its gateway tells of that at the end of the grace
 	var toldBy time.Duration
 	switch {
 	case !c.wasQuiet, h.at(up).apart(c.node, node):
 		return -never
 	case d.heard:
 		toldBy = d.at + d.took + tick
-	case !h.at(up + 2*tick).devices[d.person].silent:
-		// A gateway that sends a device away tells of that at the end of the grace.
+	case sentAway && c.quiet:
+		toldBy = up + heartbeat + h.grace
+	case sentAway:
 		toldBy = up + h.grace
 	case c.quiet:
 		toldBy = up + heartbeat + answerTime + lag
@@ -215,6 +224,8 @@ func (h *history) lost(d *departure, chosen func(*moment) bool) time.Duration {
 		return t + noticeSilence + heartbeat
 	case c.silent:
 		return t + noticeSilence
+	case before.quiet:
+		return t + heartbeat
 	}
 	return t
 }

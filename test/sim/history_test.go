@@ -19,7 +19,7 @@ const (
 type history struct {
 	grace      time.Duration
 	skew       time.Duration   // the largest difference of two clocks
-	relapses   bool            // a node is lost after it has failed repeatedly
+	slowDrops  bool            // a node is lost in one direction only, or after it has failed repeatedly
 	moments    []moment        // one for each tick
 	events     []time.Duration // at which a node or a link failed, changed or returned
 	writes     map[element][]*write

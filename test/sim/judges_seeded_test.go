@@ -116,6 +116,40 @@ func (s *story) hangs(noticed int) *story {
 	return s.during(noticed+1, 100, func(m *moment) { m.devices[0].node = 2 })
 }
 
+// inBackground takes the device's connection away between from and to, for a stay that is over at the given time.
+func (s *story) inBackground(from, to, over int) *story {
+	s.stays = append(s.stays, &stay{name: "stay", began: seconds(from), earliest: seconds(over), latest: seconds(over)})
+	return s.wrote(from, phoneOf(0), "stay").tried(to, phoneOf(0), unset).during(from, to, deviceAway)
+}
+
+func (s *story) skewed(by int) *story {
+	s.skew = seconds(by)
+	return s
+}
+
+// glanced adds a glance that has found the person wrong.
+func (s *story) glanced(at int) *story {
+	s.glances = append(s.glances, glance{audit: audit{seconds(at), map[item]string{{inGroup, 0}: "old"}}})
+	return s
+}
+
+// returnsToADyingNode has a device that is away from 10 s on, but for some time from 20 s, after which its node dies.
+func returnsToADyingNode(connected time.Duration) *story {
+	s := newStory().during(10, 100, deviceAway)
+	for t := seconds(20); t < s.end(); t += tick {
+		s.at(t).devices[0].up = t < seconds(20)+connected
+		s.at(t).nodes[0].runs = t < seconds(20)+connected
+	}
+	return s
+}
+
+// takenBackAt has a watcher that comes to a node at 30 s, which shows it a departed device at 35 s.
+func takenBackAt(node int) *story {
+	s := newStory().leaves(10, closes).offline(25).during(24, 38, cutOff(2)).during(30, 38, func(m *moment) { m.watchers[0].node = node })
+	s.shows(35, presence.Busy).offline(36).sightings[0][0][inWatch][2].connected = seconds(30)
+	return s
+}
+
 func quietDevice(m *moment)    { m.devices[0].quiet, m.devices[0].wasQuiet = true, true }
 func wasQuietDevice(m *moment) { m.devices[0].wasQuiet = true }
 func quietWatcher(m *moment)   { m.watchers[0].quiet = true }
@@ -178,24 +212,28 @@ func TestJudgeOfOfflines(t *testing.T) {
 		"at a node that was alone":            {newStory().during(10, 29, unplugged(1)).during(10, 29, watcherAway).offline(30), none},
 		"to a blocked watcher":                {newStory().wrote(29, blockOf(0, 0), set).offline(30), none},
 		"to another watcher":                  {newStory().wrote(29, blockOf(0, 1), set).offline(30), falseOffline},
+		"after an instant at a dying node":    {returnsToADyingNode(lag / 2).offline(26), none},
+		"after longer at a dying node":        {returnsToADyingNode(2 * lag).offline(26), falseOffline},
 		"before the grace ends":               {newStory().leaves(10, closes).offline(20), falseOffline},
 	}.judge(t)
 }
 
 func TestJudgeOfGhosts(t *testing.T) {
 	cases{
-		"a close":                       {newStory().leaves(10, closes).offline(25), none},
-		"a late close":                  {newStory().leaves(10, closes).offline(29), ghost},
-		"a second event":                {newStory().leaves(10, closes).event(20).offline(44), none},
-		"long after a second event":     {newStory().leaves(10, closes).event(20).offline(46), ghost},
-		"an earlier event":              {newStory().event(5).leaves(10, closes).offline(29), ghost},
-		"silence":                       {newStory().leaves(10, fallsSilent).offline(40), none},
-		"a late sign-out":               {newStory().leaves(10, signsOut).offline(14), ghost},
-		"a sign-out across a partition": {newStory().during(5, 60, cutOff(0)).leaves(10, signsOut).offline(24), none},
-		"a watcher that cannot be told": {newStory().leaves(10, closes).during(20, 60, watcherAway).offline(60), none},
-		"a close in an outage":          {newStory().leaves(22, closes).outage(20, 40).offline(55), none},
-		"no Offline":                    {newStory().leaves(10, closes), ghost},
-		"a return":                      {newStory().leaves(10, closes).offline(25).shows(40, presence.Busy).offline(41), shownAgain},
+		"a close":                            {newStory().leaves(10, closes).offline(25), none},
+		"a late close":                       {newStory().leaves(10, closes).offline(29), ghost},
+		"a second event":                     {newStory().leaves(10, closes).event(20).offline(44), none},
+		"long after a second event":          {newStory().leaves(10, closes).event(20).offline(46), ghost},
+		"an earlier event":                   {newStory().event(5).leaves(10, closes).offline(29), ghost},
+		"silence":                            {newStory().leaves(10, fallsSilent).offline(40), none},
+		"a late sign-out":                    {newStory().leaves(10, signsOut).offline(14), ghost},
+		"a sign-out across a partition":      {newStory().during(5, 60, cutOff(0)).leaves(10, signsOut).offline(24), none},
+		"a watcher that cannot be told":      {newStory().leaves(10, closes).during(20, 60, watcherAway).offline(60), none},
+		"a close in an outage":               {newStory().leaves(22, closes).outage(20, 40).offline(55), none},
+		"a return at a node that is cut off": {takenBackAt(2), none},
+		"a return at a healthy node":         {takenBackAt(0), shownAgain},
+		"no Offline":                         {newStory().leaves(10, closes), ghost},
+		"a return":                           {newStory().leaves(10, closes).offline(25).shows(40, presence.Busy).offline(41), shownAgain},
 	}.judge(t)
 }
 
@@ -223,7 +261,20 @@ func TestJudgesOfQuietClients(t *testing.T) {
 		"one that is held from a watcher who looks": {newStory().during(0, 30, quietWatcher).leaves(10, closes).offline(34), ghost},
 		"a held Offline of a device that is back":   {held().during(5, 25, deviceAway).offline(40), falseOffline},
 		"a screen that notices a loss":              {held().during(20, 52, unaware), none},
+		"a member who is kept after a reconnect":    {held().during(0, 20, inTheRoom).during(15, 18, watcherAway).leaves(20, signsOut).offline(20).vanishes(30), none},
+		"one who is kept too long":                  {held().during(0, 20, inTheRoom).during(15, 18, watcherAway).leaves(20, signsOut).offline(20).vanishes(35), ghost},
+		"one who is kept without a reconnect":       {held().during(0, 20, inTheRoom).leaves(20, signsOut).offline(20).vanishes(30), ghost},
 		"one that does not":                         {held().during(20, 62, unaware), notTold},
+	}.judge(t)
+}
+
+func TestJudgesOfPhones(t *testing.T) {
+	cases{
+		"offline by a clock that is ahead": {newStory().skewed(4).inBackground(10, 50, 25).offline(22), none},
+		"offline before any clock says so": {newStory().skewed(4).inBackground(10, 50, 25).offline(20), falseOffline},
+		"offline although it is back":      {newStory().skewed(4).inBackground(10, 15, 25).offline(22), falseOffline},
+		"a glance just after a short stay": {newStory().inBackground(48, 49, 80).glanced(50), none},
+		"a glance long after it":           {newStory().inBackground(40, 41, 80).glanced(50), notCurrent},
 	}.judge(t)
 }
 

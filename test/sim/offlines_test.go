@@ -38,6 +38,9 @@ func (h *history) mayBeOffline(it item, watcher int, s sighting) bool {
 	case h.gone(person, from, s.time, func(t time.Duration) bool { return h.at(t).devices[person].up }):
 		// "A device that has left is offline when its grace ends."
 		return true
+	case h.stayMayBeOver(person, from, s.time):
+		// A phone in the background "is Away until its time is over".
+		return true
 	case !h.at(s.time).devices[person].up && h.mayBeSuperseded(person, s.time):
 		// The grace is then that of the other connection.
 		return true
@@ -115,7 +118,7 @@ func (h *history) lostAt(it item, node int, from, to time.Duration) bool {
 func (h *history) gone(person int, from, to time.Duration, connected func(time.Duration) bool) bool {
 	for at := to + tick; at >= from; at -= tick {
 		last := at
-		for at-last < h.grace+heartbeat && !connected(last) {
+		for at-last < h.grace+heartbeat && (!connected(last) || h.mayBeUnstated(person, last)) {
 			last -= tick
 		}
 		if at-last-h.lostToQuiet(person, last, at) >= h.grace-early || slices.ContainsFunc(h.departures, func(d *departure) bool {
@@ -125,4 +128,13 @@ func (h *history) gone(person int, from, to time.Duration, connected func(time.D
 		}
 	}
 	return false
+}
+
+// mayBeUnstated reports whether a device's gateway at t has died so soon after the device came that no owner need know of it.
+//
+// The design notes, "Where the times are not exact".
+func (h *history) mayBeUnstated(person int, t time.Duration) bool {
+	node := h.at(t).devices[person].node
+	came := h.lastGap(person, t)
+	return t-came <= lag && h.ever(t, came+lag, func(m *moment) bool { return !m.nodes[node].runs })
 }
