@@ -66,7 +66,8 @@ func (s Session) IsConnected(f *Facts) bool {
 
 // IsInDoubt reports whether another owner may show the session differently, until a gateway has answered this one.
 func (s Session) IsInDoubt(f *Facts) bool {
-	canAnswer := s.Statement().Gateway != "" && f.GatewayLost == 0
+	// While a partition ends, the answer may also come from another gateway, to which the device has moved.
+	canAnswer := s.Statement().Gateway != "" && (f.GatewayLost == 0 || f.ClusterNow() < f.MendingUntil)
 	return s.State == HeldBack || s.State.IsContested() && canAnswer
 }
 

@@ -538,3 +538,30 @@ func TestLateChecksumOfALostGatewayKeepsTheDeadline(t *testing.T) {
 		watcher.Wants(u, presence.Offline, presence.ActOffline)
 	})
 }
+
+// A quiet device has left through a gateway beyond a partition, after its first gateway has died. That side has announced
+// its Offline, while the owner still waits for it. The end looks like a guess that came too early, until the gateways are asked.
+func TestMergeTakesNoOfflineBackBeforeTheGatewaysAreAsked(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.OwnedBy([]string{"n3", "n2", "n1"}, []string{"n3", "n1"})
+		phone, watcher := nodes[1].Connect(u, "phone"), nodes[2].Connect(n.UserOn("n3", "v"), "desk")
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		watcher.Add(u)
+		phone.SayQuiet(true)
+		Wait(5 * time.Second)
+		n.Cut(nodes)
+		n.KillNode("n2")
+		n.Members("n1")
+		phone = nodes[2].Connect(u, "phone")
+		Wait(3 * time.Second)
+		phone.Link.ClosedBecause(online.Closed)
+		Wait(20 * time.Second)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
+
+		watcher.Forget()
+		n.Mend([]*PeerNode{nodes[0], nodes[2]})
+		watcher.NeverSaw(presence.Busy)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
+	})
+}
