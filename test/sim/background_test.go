@@ -87,9 +87,10 @@ func (h *history) stayMayBeOver(person int, from, to time.Duration) bool {
 	})
 }
 
-// changedPlace reports whether a phone has gone to the background or has come back between from and to.
-func (h *history) changedPlace(person int, from, to time.Duration) bool {
-	return slices.ContainsFunc(h.writes[phoneOf(person)], func(r *write) bool { return from <= r.sent && r.sent <= to })
+// mayHaveChangedBack reports whether two equal reads up to t may have had another state between them. Only a phone changes so fast.
+func (h *history) mayHaveChangedBack(person int, t time.Duration) bool {
+	firstRead := t - delivery - lookingAgain - roundTrip
+	return slices.ContainsFunc(h.writes[phoneOf(person)], func(r *write) bool { return firstRead <= r.sent && r.sent <= t })
 }
 
 // readBackground judges the availability of a phone in the background.

@@ -90,7 +90,8 @@ func (h *history) mayBeLate(d *departure, watcher int, v view, due time.Duration
 		return recovery
 	case v == inRoom && h.held(watcher, inWatch, sent) > 0:
 		// The same promise. After a reconnect the SDK keeps a member whom the room has not listed, until a watch shows the Offline.
-		reached := h.last(due, func(m *moment) bool { return !m.canTell(watcher) })
+		node := h.at(due).watchers[watcher].node
+		reached := h.last(due, func(m *moment) bool { return !m.canTell(watcher) || m.watchers[watcher].node != node })
 		return max(delivery, reached+recovery-due)
 	}
 	return delivery

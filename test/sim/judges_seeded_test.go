@@ -274,6 +274,8 @@ func TestJudgesOfPhones(t *testing.T) {
 		"offline before any clock says so": {newStory().skewed(4).inBackground(10, 50, 25).offline(20), falseOffline},
 		"offline although it is back":      {newStory().skewed(4).inBackground(10, 15, 25).offline(22), falseOffline},
 		"a glance just after a short stay": {newStory().inBackground(48, 49, 80).glanced(50), none},
+		"an audit just after a short stay": {newStory().inBackground(93, 94, 200).audited("wrong"), none},
+		"an audit long after it":           {newStory().inBackground(80, 81, 200).audited("wrong"), staysWrong},
 		"a glance long after it":           {newStory().inBackground(40, 41, 80).glanced(50), notCurrent},
 	}.judge(t)
 }

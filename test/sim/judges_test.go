@@ -112,7 +112,8 @@ func (j *judgement) views(h *history) {
 			for v := range numViews {
 				for person := everybody; person < numPeople; person++ {
 					it := item{v, person}
-					if a.wrong[it] == "" || i > 0 && audits[i-1].wrong[it] != "" {
+					isWrong := func(a audit) bool { return a.wrong[it] != "" && !h.mayHaveChangedBack(person, a.time) }
+					if !isWrong(a) || i > 0 && isWrong(audits[i-1]) {
 						continue
 					}
 					if n := slices.IndexFunc(audits[i:], func(b audit) bool { return b.wrong[it] == "" }); n < 0 {

@@ -107,10 +107,9 @@ func (x *watcher) glance(tellSDK func()) {
 func (j *judgement) glances(h *history) {
 	for _, g := range h.glances {
 		for it, detail := range g.wrong {
-			if h.changedPlace(it.person, g.time-delivery-lookingAgain-roundTrip, g.time) {
-				continue // the two reads agree, but the state has changed and changed back between them
+			if !h.mayHaveChangedBack(it.person, g.time) {
+				j.report(finding{it, notCurrent, g.time, g.watcher, detail})
 			}
-			j.report(finding{it, notCurrent, g.time, g.watcher, detail})
 		}
 	}
 }
