@@ -50,7 +50,7 @@ func (j *judgement) departure(h *history, d *departure) {
 			}
 			for _, s := range on {
 				// A node that is cut off has a room's first view only when it has given up on the others.
-				cameToCutOff := !h.at(s.time).canTell(watcher) && h.changedSides(watcher, s.connected)
+				cameToCutOff := it.view == inRoom && !h.at(s.time).canTell(watcher) && h.changedSides(watcher, s.connected)
 				if s.time < d.until && s.time > due(s.time)+delivery && !h.changedSides(watcher, s.time) && !cameToCutOff {
 					j.report(finding{it, shownAgain, s.time, watcher, fmt.Sprintf("%s at %.1f, and is back", d.how, d.at.Seconds())})
 				}

@@ -143,10 +143,12 @@ func returnsToADyingNode(connected time.Duration) *story {
 	return s
 }
 
-// takenBackAt has a watcher that comes to a node at 30 s, which shows it a departed device at 35 s.
-func takenBackAt(node int) *story {
+// takenBackAt has a watcher that comes to a node at 30 s, where a view shows it a departed device at 35 s.
+func takenBackAt(node int, v view) *story {
 	s := newStory().leaves(10, closes).offline(25).during(24, 38, cutOff(2)).during(30, 38, func(m *moment) { m.watchers[0].node = node })
-	s.shows(35, presence.Busy).offline(36).sightings[0][0][inWatch][2].connected = seconds(30)
+	seen := slices.Clone(s.sightings[0][0][inWatch])
+	back := sighting{time: seconds(35), shown: presence.Busy, node: node, connected: seconds(30)}
+	s.sightings[0][0][v] = append(seen, back, sighting{time: seconds(36), shown: presence.Offline, node: node})
 	return s
 }
 
@@ -230,8 +232,9 @@ func TestJudgeOfGhosts(t *testing.T) {
 		"a sign-out across a partition":      {newStory().during(5, 60, cutOff(0)).leaves(10, signsOut).offline(24), none},
 		"a watcher that cannot be told":      {newStory().leaves(10, closes).during(20, 60, watcherAway).offline(60), none},
 		"a close in an outage":               {newStory().leaves(22, closes).outage(20, 40).offline(55), none},
-		"a return at a node that is cut off": {takenBackAt(2), none},
-		"a return at a healthy node":         {takenBackAt(0), shownAgain},
+		"a return at a node that is cut off": {takenBackAt(2, inRoom), none},
+		"the same in a watch":                {takenBackAt(2, inWatch), shownAgain},
+		"a return at a healthy node":         {takenBackAt(0, inRoom), shownAgain},
 		"no Offline":                         {newStory().leaves(10, closes), ghost},
 		"a return":                           {newStory().leaves(10, closes).offline(25).shows(40, presence.Busy).offline(41), shownAgain},
 	}.judge(t)
