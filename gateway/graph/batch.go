@@ -1,7 +1,9 @@
 package graph
 
 import (
+	"bytes"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"maps"
 	"mime"
 	"net/http"
@@ -75,15 +77,16 @@ func (a *API) batch(c *call) (answer, error) {
 func (a *API) serveItems(c *call, items []item, order []int, before [][]int) (answer, error) {
 	out := make([][]byte, len(items))
 	failed := make([]bool, len(items))
+	var text bytes.Buffer // grows once for all items, while Marshal's pool may lose its buffer between any two
 	for _, i := range order {
 		blocked := slices.ContainsFunc(before[i], func(j int) bool { return failed[j] })
 		one := a.serveItem(c, &items[i], blocked)
 		failed[i] = one.Status >= http.StatusBadRequest
-		text, err := json.Marshal(one)
-		if err != nil {
+		text.Reset()
+		if err := jsonv2.MarshalWrite(&text, one, json.DefaultOptionsV1()); err != nil {
 			return answer{}, err
 		}
-		out[i] = text
+		out[i] = bytes.Clone(text.Bytes())
 	}
 	body := encoded{[]byte(`{"responses":[`)}
 	for i, text := range out {
