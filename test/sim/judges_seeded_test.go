@@ -127,6 +127,11 @@ func (s *story) skewed(by int) *story {
 	return s
 }
 
+func (s *story) slowDrop() *story {
+	s.slowDrops = true
+	return s
+}
+
 // glanced adds a glance that has found the person wrong.
 func (s *story) glanced(at int) *story {
 	s.glances = append(s.glances, glance{audit: audit{seconds(at), map[item]string{{inGroup, 0}: "old"}}})
@@ -230,6 +235,8 @@ func TestJudgeOfGhosts(t *testing.T) {
 		"silence":                            {newStory().leaves(10, fallsSilent).offline(40), none},
 		"a late sign-out":                    {newStory().leaves(10, signsOut).offline(14), ghost},
 		"a sign-out across a partition":      {newStory().during(5, 60, cutOff(0)).leaves(10, signsOut).offline(24), none},
+		"a late one":                         {newStory().during(5, 60, cutOff(0)).leaves(10, signsOut).offline(28), ghost},
+		"the same if one direction is cut":   {newStory().slowDrop().during(5, 60, cutOff(0)).leaves(10, signsOut).offline(28), none},
 		"a watcher that cannot be told":      {newStory().leaves(10, closes).during(20, 60, watcherAway).offline(60), none},
 		"a close in an outage":               {newStory().leaves(22, closes).outage(20, 40).offline(55), none},
 		"a return at a node that is cut off": {takenBackAt(2, inRoom), none},
@@ -244,6 +251,7 @@ func TestJudgesOfQuietClients(t *testing.T) {
 	quiet := func() *story { return newStory().during(0, 100, quietDevice) }
 	wasQuiet := func() *story { return newStory().during(0, 100, wasQuietDevice) }
 	held := func() *story { return newStory().during(0, 100, quietWatcher) }
+	sentAway := func() *story { return quiet().during(10, 100, deviceAway).leaves(15, fallsSilent) }
 	unaware := func(m *moment) { m.watchers[0].up, m.watchers[0].unaware = false, true }
 	cases{
 		"offline before it can notice a hung node":  {quiet().hangs(40).offline(30), falseOffline},
@@ -257,6 +265,10 @@ func TestJudgesOfQuietClients(t *testing.T) {
 		"a late loss of the gateway":                {wasQuiet().during(5, 100, cutOff(0)).leaves(10, closes).offline(53), ghost},
 		"a gateway that is lost in the silence":     {wasQuiet().leaves(10, fallsSilent).during(25, 100, cutOff(0)).offline(69), none},
 		"one that is lost after it has noticed":     {wasQuiet().leaves(10, fallsSilent).during(35, 100, cutOff(0)).offline(69), ghost},
+		"a device that is sent away":                {sentAway().offline(50), none},
+		"a late Offline of that device":             {sentAway().offline(54), ghost},
+		"its gateway is lost before it tells":       {sentAway().during(40, 100, cutOff(0)).offline(84), none},
+		"its gateway is lost after it has told":     {sentAway().during(55, 100, cutOff(0)).offline(84), ghost},
 		"a loss of the connection while it is held": {held().leaves(10, closes).during(40, 50, watcherAway).offline(85), none},
 		"one that is a little late, and then held":  {newStory().during(27, 100, quietWatcher).leaves(10, closes).offline(52), none},
 		"a held Offline":                            {held().leaves(10, closes).offline(50), none},
