@@ -128,6 +128,10 @@ func (s Session) contest(end Session, f Facts) merger {
 	} else {
 		s.State = ContestedHeldBack
 	}
+	if end.version > s.version {
+		// The other owner has judged a later statement. If that was a departure, it had no reason to wait for a quiet device.
+		s.Device.Statement.Quiet = false
+	}
 	s.version = end.version
 	s.node = 0
 	return merger{Session: s, guessed: f.Guessed}
