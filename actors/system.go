@@ -278,6 +278,9 @@ func (s *System) onUnhandled(_ string, _ proto.Message, reply func(proto.Message
 	reply(messages.StatusOf(messages.ErrClosing))
 }
 
+// SetCutOff tells whether this node does not serve for lack of another that stores users. It does not block.
+func (s *System) SetCutOff(cutOff bool) { s.owner.SetCutOff(cutOff) }
+
 // Node returns this node's ID, as it appears in endpoint URLs.
 func (s *System) Node() string { return s.node.ID }
 

@@ -48,8 +48,11 @@ type admission struct {
 func (n *Node) judge() serving.Status {
 	n.status.mu.Lock()
 	defer n.status.mu.Unlock()
-	next := n.status.current.Load().Next(n.facts())
+	facts := n.facts()
+	next := n.status.current.Load().Next(facts)
 	n.status.current.Store(&next)
+	// Beside another storing member, which may expect fewer members, this node's users can have watchers.
+	n.actors.SetCutOff(next.State == serving.CutOff && facts.Reach.Stores == 1)
 	return next
 }
 

@@ -8,6 +8,7 @@ import (
 	"rollcall/actors/env"
 	"rollcall/actors/interest"
 	"rollcall/actors/online"
+	"rollcall/cluster/mailbox"
 )
 
 // holders is what all users on this node know of the gateway processes that their sessions name.
@@ -15,6 +16,7 @@ type holders struct {
 	env          *env.Env
 	loginsUntil  atomic.Int64 // see online.Facts
 	mendingUntil atomic.Int64 // until when more gateways are expected back from a partition, by the cluster's clock
+	cutOff       atomic.Bool  // see Owner.SetCutOff
 
 	mu     sync.RWMutex
 	byName map[string]*holder
@@ -112,7 +114,7 @@ func (all *holders) review() (lost []string) {
 		if before == 0 && h.lost() != 0 {
 			lost = append(lost, name)
 		}
-		if !member && now-h.lost() > online.MaxSilence.Milliseconds() {
+		if !member && !all.cutOff.Load() && now-h.lost() > online.MaxSilence.Milliseconds() {
 			delete(all.byName, name)
 		}
 	}
@@ -143,6 +145,15 @@ func (o *Owner) NoteSilent(id string) {
 	if m, ok := o.Node.Table().Member(id); ok {
 		now := o.holders.now()
 		o.holders.of(m.Name()).update(func(g *online.Gateway) { g.Silent = now })
+	}
+}
+
+// SetCutOff tells whether this node does not serve for lack of another that stores users. Meanwhile it ends no session,
+// because the devices are probably connected to the others. It does not block.
+func (o *Owner) SetCutOff(cutOff bool) {
+	was := o.holders.cutOff.Swap(cutOff)
+	if was && !cutOff {
+		o.tell(mailbox.Audience{}, tick{})
 	}
 }
 

@@ -35,6 +35,10 @@ type askedSession struct {
 // inquire asks the gateways about the user's sessions if that is due. Otherwise it returns when it will be, or the zero time.
 func (u *user) inquire(now time.Time) time.Time {
 	s := &u.sessions
+	if s.holders.cutOff.Load() {
+		// No answer would prove anything. The user gets a turn when the node is back.
+		return time.Time{}
+	}
 	var due time.Time
 	for one := range s.open() {
 		f := s.factsOf(one, now)

@@ -565,3 +565,67 @@ func TestMergeTakesNoOfflineBackBeforeTheGatewaysAreAsked(t *testing.T) {
 		watcher.Wants(u, presence.Offline, presence.ActOffline)
 	})
 }
+
+// A quiet device has closed beyond a partition, where its gateway has then died. The other side still waits as it does for a
+// lost gateway, by which measure the end has come too early.
+func TestMergeTakesNoOfflineBackThatFollowsALaterStatement(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.OwnedBy([]string{"n3", "n2", "n1"}, []string{"n3", "n1"})
+		phone, watcher := nodes[1].Connect(u, "phone"), nodes[0].Connect(n.UserOn("n1", "v"), "desk")
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		watcher.Add(u)
+		beyond := nodes[2].Connect(n.UserOn("n3", "w"), "wall")
+		beyond.Add(u)
+		phone.SayQuiet(true)
+		Wait(5 * time.Second)
+		n.Cut(nodes)
+		Wait(2 * time.Second)
+		phone.Link.ClosedBecause(online.Closed)
+		Wait(4 * time.Second)
+		n.KillNode("n2")
+		n.Members("n1")
+		Wait(20 * time.Second)
+		watcher.Wants(u, presence.Offline, presence.ActOffline)
+		beyond.Wants(u, presence.Busy, presence.ActInACall)
+
+		watcher.Forget()
+		n.Mend([]*PeerNode{nodes[0], nodes[2]})
+		watcher.NeverSaw(presence.Busy)
+		beyond.Wants(u, presence.Offline, presence.ActOffline)
+	})
+}
+
+// A quiet watcher may notice nothing while its node is cut off, and gets what that node has announced meanwhile.
+func TestOwnerThatIsCutOffEndsNoSessionUntilItIsBack(t *testing.T) {
+	for _, others := range []string{"return", "are forgotten"} {
+		t.Run(others, func(t *testing.T) {
+			InNetwork(t, func(t *testing.T, n *Network) {
+				nodes := n.Start(3)
+				u := n.UserOn("n3", "u")
+				phone, watcher := nodes[0].Connect(u, "phone"), nodes[2].Connect(n.UserOn("n3", "v"), "desk")
+				phone.PublishSession(1, presence.Busy, presence.ActInACall)
+				watcher.Add(u)
+				Wait(5 * time.Second)
+				n.Cut(nodes)
+				nodes[2].SetCutOff(true)
+				Wait(online.MaxSilence + 90*time.Second)
+				watcher.NeverSaw(presence.Offline)
+
+				if others == "are forgotten" {
+					nodes[2].SetCutOff(false)
+					Wait(time.Second)
+					watcher.Wants(u, presence.Offline, presence.ActOffline)
+					return
+				}
+				n.Losing(nil)
+				nodes[2].Cluster().SetMembers([]topology.Member{nodes[1].Self, nodes[2].Self})
+				nodes[2].SetCutOff(false)
+				Wait(2 * time.Second)
+				n.Mend(nodes)
+				watcher.NeverSaw(presence.Offline)
+				watcher.Wants(u, presence.Busy, presence.ActInACall)
+			})
+		})
+	}
+}
