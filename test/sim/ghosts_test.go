@@ -51,7 +51,8 @@ func (j *judgement) departure(h *history, d *departure) {
 			for _, s := range on {
 				// A node that is cut off has a room's first view only when it has given up on the others.
 				cameToCutOff := it.view == inRoom && !h.at(s.time).canTell(watcher) && h.changedSides(watcher, s.connected)
-				if s.time < d.until && s.time > due(s.time)+delivery && !h.changedSides(watcher, s.time) && !cameToCutOff {
+				excused := cameToCutOff || h.changedSides(watcher, s.time) || h.missedArrival(it, watcher, seen, s)
+				if s.time < d.until && s.time > due(s.time)+delivery && !excused {
 					j.report(finding{it, shownAgain, s.time, watcher, fmt.Sprintf("%s at %.1f, and is back", d.how, d.at.Seconds())})
 				}
 			}
@@ -148,6 +149,16 @@ func (h *history) knownGone(person int, t time.Duration) bool {
 func (h *history) changedSides(watcher int, t time.Duration) bool {
 	node := h.at(t + tick).watchers[watcher].node
 	return h.ever(t-delivery, t, func(m *moment) bool { return m.apart(m.watchers[watcher].node, node) })
+}
+
+// missedArrival reports whether a quiet watcher has lost its connection while a device's arrival was held for it, and s is its
+// first news since. That is late, but takes no Offline back.
+func (h *history) missedArrival(it item, watcher int, seen sightings, s sighting) bool {
+	away := h.last(s.time, func(m *moment) bool { return !m.canTell(watcher) })
+	told := h.last(away, func(m *moment) bool { return m.canTell(watcher) })
+	arrived := h.lastGap(it.person, told)
+	wasHeld := arrived < told && told-h.held(watcher, it.view, told) <= arrived
+	return wasHeld && !slices.ContainsFunc(seen, func(other sighting) bool { return arrived < other.time && other.time < s.time })
 }
 
 // due returns when a departed device must be offline on its gateway's side.

@@ -157,9 +157,23 @@ func takenBackAt(node int, v view) *story {
 	return s
 }
 
+// firstShownLate has a device that is connected from 30 s to 40 s, and a watcher that is away from 35 s. That shows the device
+// only when it is back.
+func firstShownLate(watcher func(*moment)) *story {
+	s := newStory().during(0, 30, deviceAway).leaves(40, closes).event(50).during(0, 100, watcher).during(35, 60, watcherAway)
+	s.sightings[0][0][inWatch] = nil
+	return s.offline(1).shows(60, presence.Busy).offline(65)
+}
+
 func quietDevice(m *moment)    { m.devices[0].quiet, m.devices[0].wasQuiet = true, true }
 func wasQuietDevice(m *moment) { m.devices[0].wasQuiet = true }
 func quietWatcher(m *moment)   { m.watchers[0].quiet = true }
+
+// splitOff puts node 2 and a fourth on a side of their own.
+func splitOff(m *moment) {
+	m.nodes[2].side = 1
+	m.nodes[3] = m.nodes[2]
+}
 
 func cutOff(node int) func(*moment)    { return func(m *moment) { m.nodes[node].side = 1 } }
 func unplugged(node int) func(*moment) { return func(m *moment) { m.nodes[node].unplugged = true } }
@@ -208,15 +222,17 @@ func TestJudgeOfOfflines(t *testing.T) {
 		"early in a partition":                {newStory().during(10, 40, cutOff(0)).offline(20), falseOffline},
 		"beside a partition":                  {newStory().during(10, 40, cutOff(2)).offline(30), falseOffline},
 		"at the merge":                        {newStory().during(10, 40, cutOff(2)).offline(41), falseOffline},
-		"in a new watch at the merge":         {newStory().during(10, 40, cutOff(2)).offline(41).newWatch(), none},
-		"in a new watch after the merge":      {newStory().during(10, 40, cutOff(2)).offline(51).newWatch(), falseOffline},
+		"in a new watch at the merge":         {newStory().during(10, 40, splitOff).offline(41).newWatch(), none},
+		"the same if one node was alone":      {newStory().during(10, 40, cutOff(2)).offline(41).newWatch(), falseOffline},
+		"in a new watch after the merge":      {newStory().during(10, 40, splitOff).offline(51).newWatch(), falseOffline},
 		"in a room":                           {newStory().during(0, 100, inTheRoom).during(25, 50, cutOff(0)).vanishes(30), falseOffline},
 		"in a room that it enters elsewhere":  {newStory().during(28, 100, inTheRoom).during(25, 50, cutOff(0)).vanishes(30), none},
 		"in a room after a stop of all nodes": {newStory().outage(20, 22).during(22, 32, deviceAway).vanishes(30), none},
 		"as the sides meet":                   {newStory().during(10, 23, cutOff(0)).offline(24), none},
 		"after a short partition":             {newStory().during(10, 22, cutOff(0)).offline(25), falseOffline},
 		"after a partition":                   {newStory().during(10, 40, cutOff(0)).offline(45), falseOffline},
-		"at a node that was alone":            {newStory().during(10, 29, unplugged(1)).during(10, 29, watcherAway).offline(30), none},
+		"at a node that was alone":            {newStory().during(10, 29, unplugged(1)).during(10, 29, watcherAway).offline(30), falseOffline},
+		"there, after a departure":            {newStory().leaves(11, signsOut).returns(15).during(10, 29, unplugged(1)).during(10, 29, watcherAway).offline(30), none},
 		"to a blocked watcher":                {newStory().wrote(29, blockOf(0, 0), set).offline(30), none},
 		"to another watcher":                  {newStory().wrote(29, blockOf(0, 1), set).offline(30), falseOffline},
 		"after an instant at a dying node":    {returnsToADyingNode(lag / 2).offline(26), none},
@@ -265,6 +281,8 @@ func TestJudgesOfQuietClients(t *testing.T) {
 		"a late loss of the gateway":                {wasQuiet().during(5, 100, cutOff(0)).leaves(10, closes).offline(53), ghost},
 		"a gateway that is lost in the silence":     {wasQuiet().leaves(10, fallsSilent).during(25, 100, cutOff(0)).offline(69), none},
 		"one that is lost after it has noticed":     {wasQuiet().leaves(10, fallsSilent).during(35, 100, cutOff(0)).offline(69), ghost},
+		"a device whose arrival was still held":     {firstShownLate(quietWatcher), none},
+		"one whose arrival was not":                 {firstShownLate(func(*moment) {}), shownAgain},
 		"a device that is sent away":                {sentAway().offline(50), none},
 		"a late Offline of that device":             {sentAway().offline(54), ghost},
 		"its gateway is lost before it tells":       {sentAway().during(40, 100, cutOff(0)).offline(84), none},

@@ -108,10 +108,28 @@ func (h *history) lostAt(it item, node int, from, to time.Duration) bool {
 			return true // the device has entered the room on the other side
 		}
 	}
+	if it.view != inRoom && h.hadNoNews(person, node, to) {
+		return h.wasStranded(person, node, from, to)
+	}
 	return h.wasStranded(person, node, from, to) || h.gone(person, from, to, func(t time.Duration) bool {
 		m := h.at(t)
 		return m.sees(node, person) && !h.at(t-meeting).apart(m.devices[person].node, node)
 	})
+}
+
+// hadNoNews reports whether a node was alone throughout the last partition up to t, and the person has not left meanwhile.
+//
+// The design notes: "a node that is cut off ends no session".
+func (h *history) hadNoNews(person, node int, t time.Duration) bool {
+	divided := h.last(t, (*moment).divided)
+	if divided < 0 {
+		return false
+	}
+	before := h.last(divided, func(m *moment) bool { return !m.divided() })
+	left := slices.ContainsFunc(h.departures, func(d *departure) bool { return d.person == person && d.at <= divided && before-lag < d.until })
+	stayed := slices.ContainsFunc(h.stays, func(s *stay) bool { return s.person == person && s.began <= divided })
+	wasHere := h.lastGap(person, before) < before-lag
+	return wasHere && !left && !stayed && !h.ever(before+tick, divided, func(m *moment) bool { return m.healthy(node) })
 }
 
 // gone reports whether, at some time between from and to, a device had signed out or had not been connected for its grace.
