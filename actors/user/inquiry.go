@@ -35,10 +35,6 @@ type askedSession struct {
 // inquire asks the gateways about the user's sessions if that is due. Otherwise it returns when it will be, or the zero time.
 func (u *user) inquire(now time.Time) time.Time {
 	s := &u.sessions
-	if s.holders.cutOff.Load() {
-		// No answer would prove anything. The user gets a turn when the node is back.
-		return time.Time{}
-	}
 	var due time.Time
 	for one := range s.open() {
 		f := s.factsOf(one, now)
@@ -79,8 +75,8 @@ func (u *user) onInquiryDone(q *inquiry) {
 		}
 	}
 
-	// After a pause of this process, a missing answer proves nothing.
-	if q.stalls == u.owner.Stalls.Count() {
+	// After a pause of this process, and while the node is cut off, a missing answer proves nothing.
+	if q.stalls == u.owner.Stalls.Count() && !s.holders.cutOff.Load() {
 		for _, asked := range q.sessions {
 			ends.elements = append(ends.elements, s.judge(asked.key, asked.Asked, now)...)
 		}

@@ -629,3 +629,25 @@ func TestOwnerThatIsCutOffEndsNoSessionUntilItIsBack(t *testing.T) {
 		})
 	}
 }
+
+// The first read of a user with an overdue session waits for an inquiry.
+func TestUserThatIsLoadedWhileItsOwnerIsCutOffIsServedAfterwards(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(1)
+		phone := nodes[0].Connect(Bob, "phone")
+		phone.PublishSession(1, presence.Busy, presence.ActInACall)
+		phone.Link.Closed()
+		Wait(5 * time.Second)
+		restarted := n.Restart("n1", 0)
+		restarted.SetCutOff(true)
+		Wait(20 * time.Second)
+		n.Members("n1")
+		testkit.Must(t, restarted.Wake(Bob))
+		Wait(5 * time.Second)
+		restarted.SetCutOff(false)
+		Wait(time.Second)
+		if s := restarted.MustRead(Bob, Bob).State; s.Availability != presence.Offline {
+			t.Errorf("the user is %v", s.Availability)
+		}
+	})
+}

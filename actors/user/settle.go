@@ -15,7 +15,9 @@ func (u *user) settle() {
 	u.commitConsequences(now)
 	next := u.commitState(now)
 	next = earliest(next, u.pay(owed.Idle, now))
-	next = earliest(next, u.inquire(now))
+	if !u.owner.holders.cutOff.Load() { // otherwise the user gets a turn when the node is back
+		next = earliest(next, u.inquire(now))
+	}
 	u.sessions.recount(u.watchers.hash)
 	if next.IsZero() {
 		u.owner.Wheel.Stop(&u.timer)
