@@ -102,6 +102,9 @@ func (ws *endpointWatches) onList(m listAnswer) {
 		e.session.continueSleep(m.answer.AsleepUntil)
 		e.session.inherit()
 	}
+	if m.watch == nil && m.answer.SessionLost {
+		e.session.continueEndedSleep()
+	}
 	if m.watch == nil && m.answer.SessionLost && m.session == e.resumeToken {
 		e.session.noteLoss()
 	}

@@ -184,6 +184,14 @@ func (d *deviceSession) continueSleep(until int64) {
 	}
 }
 
+// continueEndedSleep is continueSleep for a session that its owner has ended. Another owner may still have it, and would take
+// a new grace from this endpoint's answer.
+func (d *deviceSession) continueEndedSleep() {
+	g := d.endpoint.gw
+	d.continueSleep(g.Latest(g.Now()).UnixMilli())
+	d.report()
+}
+
 // inherit takes over a session that the device has published through another gateway. Most clients publish right after
 // their hello, which makes a statement of its own needless.
 func (d *deviceSession) inherit() {

@@ -138,6 +138,27 @@ func TestDeviceThatReconnectsInItsSleepIsNotShownAgain(t *testing.T) {
 	})
 }
 
+// An owner that was cut off may still have the session, and ask about it.
+func TestDeviceThatReconnectsInItsSleepAfterItsEndGetsNoGraceByAnAnswer(t *testing.T) {
+	whileHeld(t, func(t *testing.T, s held) {
+		testkit.Must(t, s.device.Link.Sleep(true))
+		Wait(defaultGrace + time.Second)
+		testkit.Must(t, s.nodes[2].Connect(s.user, "desk").Link.Sleep(true))
+		Wait(time.Second)
+		question := &messages.SessionQuestion{User: messages.FromUser(s.user), Endpoint: "desk"}
+		var answers []*messages.SessionAnswer
+		s.nodes[1].Cluster().AskNode(s.nodes[2].ID, &messages.SessionInquiry{Questions: []*messages.SessionQuestion{question}}, time.Second,
+			func(a any, _ error) { answers = a.(*messages.SessionReport).Answers })
+		Wait(time.Second)
+		if len(answers) != 1 {
+			t.Fatalf("the answers are %v", answers)
+		}
+		if word := messages.ToStatement(answers[0].Statement); word.Here() || word.Until > time.Now().UnixMilli() {
+			t.Errorf("the device still counts: %+v", word)
+		}
+	})
+}
+
 func TestLostDepartureIsRepeated(t *testing.T) {
 	whileHeld(t, func(_ *testing.T, s held) {
 		s.lose("Publish", "InterestDigest")
