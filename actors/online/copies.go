@@ -128,9 +128,9 @@ func (s Session) contest(end Session, f Facts) merger {
 	} else {
 		s.State = ContestedHeldBack
 	}
-	if end.version > s.version {
-		// The other owner has judged a later statement. If that was a departure, it had no reason to wait for a quiet device.
-		s.Device.Statement.Quiet = false
+	if end.version > s.version && word.Here() {
+		// The other owner had later news of the device, so this statement is only provisional until a gateway has spoken.
+		s.Device.Statement = presence.Statement{Gateway: word.Gateway, Opened: word.Opened}
 	}
 	s.version = end.version
 	s.node = 0

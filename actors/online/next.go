@@ -239,7 +239,7 @@ func (s Session) onShownOffline(f *Facts) Session {
 	if !s.State.IsContested() {
 		return s
 	}
-	if s.Statement().Here() && f.Guessed != 0 && s.disprovesGuess(f.gatewayAnswered(), f) {
+	if s.Statement().Here() && f.Guessed != 0 && s.disprovesGuess(s.heldUntil(f), f) {
 		// The gateway is lost and can refute nothing, but it still answered when the other owner had begun the grace. That
 		// owner was only cut off.
 		return s

@@ -48,8 +48,21 @@ func TestGatewayThatWasLostLaterOutlastsAGuess(t *testing.T) {
 	for lost, want := range map[int64]State{0: ContestedHeldBack, 101_000: ContestedHeldBack, 110_000: Contested} {
 		f := at(120_000)
 		f.GatewayLost, f.Guessed = lost, 115_000
-		if got, _ := Next(contested(session(presence.Statement{Gateway: "A"})), ShownOffline{}, f); got.State != want {
+		if got, _ := Next(contested(session(presence.Statement{Gateway: "A", At: 1})), ShownOffline{}, f); got.State != want {
 			t.Errorf("lost at %d: the state is %d, want %d", lost, got.State, want)
+		}
+	}
+}
+
+func TestLostGatewayDisprovesNoEndOfALaterCopy(t *testing.T) {
+	here := session(presence.Statement{Gateway: "A", At: 1})
+	left, _ := Next(here, Stated{Word: presence.Statement{Gateway: "A", At: 100_000_000, Until: 115_000}}, at(100_000))
+	for judged, want := range map[Session]int64{here: 125_000, left: 115_000} {
+		f := at(120_000)
+		merged, effects := Next(here, Copied{Copy: End(judged, 115_000)}, f)
+		f.GatewayLost, f.Guessed = 110_000, effects.Guessed
+		if got := merged.Deadline(f); got != want {
+			t.Errorf("after the end of %+v the deadline is %d, want %d", judged.Statement(), got, want)
 		}
 	}
 }

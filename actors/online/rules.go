@@ -40,7 +40,7 @@ func (s Session) Deadline(f *Facts) int64 {
 		// A gateway that has spoken since was only cut off. After a partition, its statement may arrive before it is a member.
 		said := time.UnixMicro(word.At).UnixMilli()
 		afterLoss := max(f.GatewayLost, said) + s.afterLoss(f)
-		if s.State.IsContested() && word.Here() && f.Guessed != 0 && !s.disprovesGuess(max(said, f.gatewayAnswered()), f) {
+		if s.State.IsContested() && word.Here() && f.Guessed != 0 && !s.disprovesGuess(max(said, s.heldUntil(f)), f) {
 			// The other owner was right, and has only noticed the loss sooner.
 			afterLoss = min(afterLoss, f.Guessed)
 		}
@@ -102,8 +102,12 @@ func (s Session) afterLoss(f *Facts) int64 {
 // disprovesGuess reports whether a sign of life is from after the other owner had lost the gateway.
 func (s Session) disprovesGuess(heard int64, f *Facts) bool { return heard > f.Guessed-s.afterLoss(f) }
 
-// gatewayAnswered returns until when a lost gateway has surely answered.
-func (f *Facts) gatewayAnswered() int64 {
+// heldUntil returns until when a lost gateway has surely held the device: for as long as it answered, unless the statement is
+// provisional.
+func (s Session) heldUntil(f *Facts) int64 {
+	if word := s.Statement(); word.At == 0 {
+		return word.Opened
+	}
 	return min(f.GatewayLost-AnswerTime.Milliseconds(), cmp.Or(f.GatewaySilent, f.GatewayLost))
 }
 
