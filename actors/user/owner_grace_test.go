@@ -644,6 +644,9 @@ func TestUserThatIsLoadedWhileItsOwnerIsCutOffIsServedAfterwards(t *testing.T) {
 		n.Members("n1")
 		testkit.Must(t, restarted.Wake(Bob))
 		Wait(5 * time.Second)
+		if s := restarted.MustRead(Bob, Bob).State; s.Availability == presence.Offline {
+			t.Error("the session was ended while the node was cut off")
+		}
 		restarted.SetCutOff(false)
 		Wait(time.Second)
 		if s := restarted.MustRead(Bob, Bob).State; s.Availability != presence.Offline {
