@@ -289,12 +289,13 @@ func (g *Gossip) publish() {
 		if newer, ok := g.roster.successor(); ok {
 			g.warnings.Error(newer.Gossip, "a newer process of this node's store is a member: stop this one")
 		}
+		joined := g.joined.Load() // read first, so that the list has the nodes that the search has found
 		list, after := g.roster.members()
 		held = nil
 		if after > 0 {
 			held = time.After(after)
 		}
-		if !g.joined.Load() || topology.Same(last, list) {
+		if !joined || topology.Same(last, list) {
 			continue
 		}
 		if !g.written.Load() {

@@ -125,13 +125,10 @@ func (k *Keeper) report(err error, cluster topology.ClusterID) {
 // mayFound reports whether this node is the one that begins a cluster of new nodes. Several may do so at once, because
 // their identities are not final.
 func (k *Keeper) mayFound(v *view) bool {
-	k.mu.Lock()
-	listed := !k.listed.IsZero()
-	k.mu.Unlock()
 	fresh := slices.DeleteFunc(v.others(), func(m topology.Member) bool { return identityOf(m).ID != 0 })
 	reached := k.reached(fresh)
 	switch {
-	case !listed || !k.cfg.Host.Search().Tried:
+	case !k.hasJudgedSeeds(v):
 		return false
 	case len(reached) == 0:
 		return len(v.unchecked) == 0 && (!k.cfg.HasSeeds || len(k.refused(v)) == 0)
@@ -139,6 +136,19 @@ func (k *Keeper) mayFound(v *view) bool {
 		return false
 	}
 	return !slices.ContainsFunc(reached, func(m topology.Member) bool { return foundsBefore(m, v.self) })
+}
+
+// hasJudgedSeeds reports whether a search has ended, and each node that the seeds lead to is in the view or was refused.
+// Gossip reports a node a little after the search has found it.
+func (k *Keeper) hasJudgedSeeds(v *view) bool {
+	search, judged := k.cfg.Host.Search(), map[string]bool{}
+	for _, m := range v.gossiped {
+		judged[m.ID] = true
+	}
+	for _, x := range k.refused(v) {
+		judged[x.ID] = true
+	}
+	return search.Tried && len(v.gossiped) > 0 && !slices.ContainsFunc(search.Nodes, func(id string) bool { return !judged[id] })
 }
 
 func (k *Keeper) reached(list []topology.Member) []topology.Member {

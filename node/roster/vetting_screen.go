@@ -41,6 +41,7 @@ type view struct {
 	self      topology.Member
 	fellows   []topology.Member // without self
 	unchecked []topology.Member
+	gossiped  []topology.Member // all nodes that gossip has reported; empty before its first report
 }
 
 func (v *view) others() []topology.Member { return slices.Concat(v.fellows, v.unchecked) }
@@ -70,13 +71,15 @@ func (k *Keeper) viewOf(self topology.Member, list []topology.Member) *view {
 
 func (k *Keeper) view() *view {
 	k.mu.Lock()
-	list := k.list
+	list, gossiped := k.list, k.gossiped
 	k.mu.Unlock()
 	self := k.Self()
 	if i := slices.IndexFunc(list, func(m topology.Member) bool { return m.ID == self.ID }); i >= 0 {
 		self.Addr = list[i].Addr
 	}
-	return k.viewOf(self, list)
+	v := k.viewOf(self, list)
+	v.gossiped = gossiped
+	return v
 }
 
 // IsMember reports whether m is this node or a member of its cluster.

@@ -375,6 +375,19 @@ func TestEmptyNodesWaitForTheLastDisk(t *testing.T) {
 	})
 }
 
+func TestEmptyNodeFoundsNothingUntilGossipListsItsSeed(t *testing.T) {
+	inWorld(t, func(w *world) {
+		members := w.cluster("row")
+		empty := w.start(w.add(1, seeking(members[0]), func(n *node) { n.behind = true })...)[0]
+		if own := empty.Identity(); own.ID != 0 {
+			t.Fatalf("it has founded a cluster: %+v", own)
+		}
+		empty.behind = false
+		w.run(5 * time.Second)
+		w.one("row", append(members, empty)...)
+	})
+}
+
 func TestMinorityThatHasHungThroughARestoreStops(t *testing.T) {
 	for _, replace := range []bool{true, false} {
 		inWorld(t, func(w *world) {

@@ -39,7 +39,8 @@ type node struct {
 	up, old, seedless, closed     bool // closed: its data port reaches only nodes that are closed too
 	noRoster, dnsSeeds, takesPart bool
 	members                       []string
-	unanswered                    int // how many of its next questions get no answer
+	unanswered                    int  // how many of its next questions get no answer
+	behind                        bool // gossip has yet to report what its search has found
 }
 
 func inWorld(t *testing.T, story func(w *world)) {
@@ -138,7 +139,7 @@ func (n *node) turn() {
 	}
 	var members []topology.Member
 	for _, o := range n.w.nodes {
-		if o.up && o.place == n.place && (n.old && o.old || !n.old && n.Refuse(o.announced(), o.self.Addr) == nil) {
+		if o.up && o.place == n.place && (o == n || !n.behind) && (n.old && o.old || !n.old && n.Refuse(o.announced(), o.self.Addr) == nil) {
 			members = append(members, o.announced())
 		}
 	}
