@@ -114,8 +114,8 @@ func (s Session) contest(end Session, f Facts) merger {
 
 	word := s.Statement()
 	sameWrite := end.version.Millis() == s.version.Millis()
-	if sameWrite && s.HasLeft() && !s.disprovesGuess(max(word.Heard, word.Opened), &f) {
-		// The other owner has judged an earlier statement, and the departure shows that it was right.
+	if sameWrite && s.HasLeft() && !s.outlastsGuess(max(word.Heard, word.Opened), &f) {
+		// The other owner has judged an earlier statement, and the departure shows that it was right, or is by now.
 		end.version = max(end.version, s.version)
 	}
 	if end.Stamp().Compare(s.Stamp()) < 0 {

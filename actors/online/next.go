@@ -197,8 +197,7 @@ func (s Session) withActivity(lastActive int64, f *Facts) Session {
 	return Decode(alone.Elements()[0])
 }
 
-// refute returns a contested session as an ordinary one. It reports whether the device was heard after the other owner had
-// begun its grace, and its own grace has not ended.
+// refute returns a contested session as an ordinary one. It reports whether the statement refutes the guess.
 func (s Session) refute(e Stated, f *Facts) (restored Session, refuted bool) {
 	s.State = Shown
 	s.version++
@@ -208,7 +207,7 @@ func (s Session) refute(e Stated, f *Facts) (restored Session, refuted bool) {
 		s.node = f.Node
 	}
 	s.at = 0
-	return s, f.Guessed != 0 && s.disprovesGuess(e.Heard, f) && !s.IsOverdue(f)
+	return s, f.Guessed != 0 && s.outlastsGuess(e.Heard, f)
 }
 
 func (s Session) onGreeted(e Greeted) (Session, Effects) {

@@ -79,6 +79,18 @@ func TestGuessIsRefutedOnlyWhileTheGraceLasts(t *testing.T) {
 	}
 }
 
+// A device that reconnects in its sleep is heard again, but keeps the deadline of its first departure.
+func TestLaterDepartureOutlastsAnEndOnlyWhileTheGraceLasts(t *testing.T) {
+	here := session(presence.Statement{Gateway: "A", At: 1})
+	word := presence.Statement{Gateway: "B", Opened: 108_000, At: 108_000_000, Until: 115_000}
+	left, _ := Next(here, Stated{Word: word}, at(108_000))
+	for now, want := range map[int64]State{114_000: Shown, 115_000: Contested} {
+		if got, _ := Next(End(here, 110_000), HandedOver{Copy: left}, at(now)); got.State != want {
+			t.Errorf("at %d: the state is %d, want %d", now, got.State, want)
+		}
+	}
+}
+
 func TestSignOutIsNotContested(t *testing.T) {
 	bye := presence.Element{Key: modelKey, Stamp: presence.Stamp{Version: 6, Node: 1}, Expires: 85_000}
 	if got, _ := Next(session(presence.Statement{Gateway: "A"}), Copied{Copy: DecodeCopy(bye)}, at(1)); got.Element() != bye {

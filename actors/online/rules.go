@@ -102,6 +102,11 @@ func (s Session) afterLoss(f *Facts) int64 {
 // disprovesGuess reports whether a sign of life is from after the other owner had lost the gateway.
 func (s Session) disprovesGuess(heard int64, f *Facts) bool { return heard > f.Guessed-s.afterLoss(f) }
 
+// outlastsGuess reports whether a sign of life disproves the other owner's guess, and the device's own grace has not ended.
+func (s Session) outlastsGuess(heard int64, f *Facts) bool {
+	return s.disprovesGuess(heard, f) && !s.IsOverdue(f)
+}
+
 // heldUntil returns until when a lost gateway has surely held the device: for as long as it answered, unless the statement is
 // provisional.
 func (s Session) heldUntil(f *Facts) int64 {
