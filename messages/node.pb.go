@@ -2976,7 +2976,7 @@ type InterestDiff struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shards        []byte                 `protobuf:"bytes,1,opt,name=shards,proto3" json:"shards,omitempty"`        // bitmap of 4,096 shards
 	Sums          []uint64               `protobuf:"fixed64,2,rep,packed,name=sums,proto3" json:"sums,omitempty"`   // the owner's checksum for each shard in the bitmap, in order
-	Unsettled     bool                   `protobuf:"varint,3,opt,name=unsettled,proto3" json:"unsettled,omitempty"` // nothing was compared because shards are still being handed over; ask again later
+	Unsettled     bool                   `protobuf:"varint,3,opt,name=unsettled,proto3" json:"unsettled,omitempty"` // some shards were not compared, because the receiver does not own or serve them yet; ask again later
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

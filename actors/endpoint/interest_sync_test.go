@@ -8,6 +8,7 @@ import (
 	"time"
 
 	. "rollcall/actors/actortest"
+	"rollcall/actors/endpoint"
 	"rollcall/actors/interest"
 	"rollcall/cluster/topology"
 	"rollcall/messages"
@@ -208,5 +209,24 @@ func TestRepairAtOneOwnerDoesNotPostponeThatAtAnother(t *testing.T) {
 		for _, u := range users {
 			d.Wants(u, presence.Busy, presence.ActInACall)
 		}
+	})
+}
+
+// Until the next owner has learned of a death, it passes registrations on to the dead node, and has nothing to compare.
+func TestRegistrationsAreMadeAgainWithAnOwnerThatLearnsLateOfADeath(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.OwnedBy([]string{"n1", "n2", "n3"}, []string{"n1", "n2"})
+		d := nodes[0].Connect(n.UserOn("n1", "viewer"), "desk")
+		d.Add(u)
+		Wait(interest.DigestEvery / 4) // the comparisons of the start are over
+		n.KillNode("n3")
+		nodes[0].Cluster().SetMembers([]topology.Member{nodes[0].Self, nodes[1].Self})
+		Wait(time.Second)
+		n.Members("n1", "n2")
+		Wait(endpoint.UrgentTime) // so that no alert makes up for the registration
+		nodes[1].MustPublish(u, nodes[1].Busy())
+		Wait(time.Second)
+		d.Wants(u, presence.Busy, presence.ActInACall)
 	})
 }

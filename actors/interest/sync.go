@@ -193,9 +193,8 @@ func (d *Sync) askOwner(owner string, shards *shard.Set, then func(map[uint16]su
 			d.CompareSoon()
 			return
 		}
-		if diff.Unsettled { // shards are moving to the owner
+		if diff.Unsettled { // the owner could not compare all shards
 			d.CompareAfter(RecheckAfter)
-			return
 		}
 		set, err := shard.ParseSet(diff.Shards)
 		if err != nil && len(diff.Shards) > 0 || set.Len() != len(diff.Sums) {
@@ -222,23 +221,27 @@ func Compare(e *env.Env, m *messages.InterestDigest, known *Sums) proto.Message 
 	if st := e.Node.Status(); st.Waiting+st.Importing > 0 { // shards are still moving here, and their old owners hold the registrations
 		return &messages.InterestDiff{Shards: differ.Bytes(), Unsettled: true}
 	}
-	var sums []uint64
+	diff := &messages.InterestDiff{}
 	t, i := e.Node.Table(), 0
 	for shard := range set.All() {
 		var mine uint64
 		if known != nil {
 			mine = known[shard].Load()
 		}
-		if o, ok := t.Owner(shard); ok && o.ID == e.Node.ID && mine != m.Sums[i] {
+		switch o, ok := t.Owner(shard); {
+		case !ok || o.ID != e.Node.ID:
+			// One of the two nodes has yet to learn of a change of the members.
+			diff.Unsettled = true
+		case mine != m.Sums[i]:
 			differ.Add(shard)
-			sums = append(sums, mine)
+			diff.Sums = append(diff.Sums, mine)
 		}
 		i++
 	}
-	if len(sums) == 0 {
-		return &messages.InterestDiff{}
+	if len(diff.Sums) > 0 {
+		diff.Shards = differ.Bytes()
 	}
-	return &messages.InterestDiff{Shards: differ.Bytes(), Sums: sums}
+	return diff
 }
 
 // reset makes an owner drop this gateway's registrations in the shards, and has the endpoints register again.
