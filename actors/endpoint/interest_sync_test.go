@@ -230,3 +230,24 @@ func TestRegistrationsAreMadeAgainWithAnOwnerThatLearnsLateOfADeath(t *testing.T
 		d.Wants(u, presence.Busy, presence.ActInACall)
 	})
 }
+
+// An owner that cannot compare some of the shards still compares the others.
+func TestLostUpdateIsRepairedWhileTwoNodesDifferOnTheMembers(t *testing.T) {
+	InNetwork(t, func(t *testing.T, n *Network) {
+		nodes := n.Start(3)
+		u := n.UserOn("n2", "pub")
+		d := nodes[0].Connect(n.UserOn("n1", "viewer"), "desk")
+		d.Add(u)
+		Wait(interest.DigestEvery / 4) // the comparisons of the start are over
+		n.Losing(func(_, to string, e *messages.Envelope) bool { return to == "n1" && len(e.Notifies) > 0 })
+		nodes[1].MustPublish(u, nodes[1].Busy())
+		Wait(time.Second)
+		n.Losing(nil)
+		d.Wants(u, presence.Offline, presence.ActOffline) // it was lost
+
+		n.KillNode("n3")
+		nodes[0].Cluster().SetMembers([]topology.Member{nodes[0].Self, nodes[1].Self})
+		Wait(5 * interest.RecheckAfter)
+		d.Wants(u, presence.Busy, presence.ActInACall)
+	})
+}
