@@ -69,7 +69,7 @@ func (t LocalToken) Remove() {
 var errNoToken = errors.New("it is not the local token of a node")
 
 // ReadLocalToken returns the token at a path, which may come from a stranger. It opens nothing but a regular file with the name
-// FileName, and returns nothing but a token.
+// LocalTokenFile, and returns nothing but a token.
 func ReadLocalToken(path string) (LocalToken, error) {
 	// No node runs on Windows, where opening a path can send the user's credentials to another machine.
 	if runtime.GOOS == "windows" || !filepath.IsAbs(path) || filepath.Base(path) != LocalTokenFile {

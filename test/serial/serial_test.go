@@ -4,6 +4,7 @@ package serial
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"time"
 
 	"rollcall/load/report"
+	"rollcall/node/adminclient"
 	"rollcall/test/nodetest"
 	"rollcall/test/testkit"
 )
@@ -108,7 +110,7 @@ func profile(t *testing.T, scenario, base string) [][]string {
 		fetching.Go(func() {
 			for piece := range maxPieces {
 				file := fmt.Sprintf("%s-%d-%d.pprof", base, i+1, piece+1)
-				err := download(fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", admin[1], pieceTime.Seconds()), file)
+				err := download(t.Context(), fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", admin[1], pieceTime.Seconds()), file)
 				if piece > 0 && begun(next) { // this piece has outlasted the phase
 					return
 				}
@@ -127,12 +129,15 @@ func profile(t *testing.T, scenario, base string) [][]string {
 	return files
 }
 
-func download(url, file string) error {
-	res, err := http.Get(url)
+func download(ctx context.Context, url, file string) error {
+	res, err := adminclient.NewClient(ctx, 0).Get(url)
 	if err != nil {
 		return err
 	}
 	body, err := io.ReadAll(res.Body)
+	if res.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s is answered %s: %s", url, res.Status, body)
+	}
 	return errors.Join(err, res.Body.Close(), os.WriteFile(file, body, 0o600))
 }
 
