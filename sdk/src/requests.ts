@@ -45,15 +45,15 @@ export class Requests {
     return this.#watches.wait(now);
   }
 
-  /** Whether a publish of the device's state is pending. An older device state must not be sent after it. */
+  /** Whether a publish of the device's state or a sign-out is pending. An older device state must not be sent after it. */
   get tellsDevice(): boolean {
     return this.leavesDevice !== undefined;
   }
 
-  /** Whether the device has a state after its pending publishes; undefined if there are none. */
+  /** Whether the device has a state after its pending publishes and sign-out; undefined if there are none. */
   get leavesDevice(): boolean | undefined {
-    const last = [...this.#waiting.values()].filter(({ frame }) => frame.type === 'publish' && frame.source === 'client').at(-1);
-    return last && !('clear' in last.frame);
+    const last = [...this.#waiting.values()].filter(({ frame }) => isAboutDevice(frame)).at(-1);
+    return last && last.frame.type === 'publish' && !('clear' in last.frame);
   }
 
   /** Whether a request waits that outlasts a connection, and so is worth one in the background. */
@@ -145,6 +145,7 @@ export class Requests {
   }
 }
 
+const isAboutDevice = (frame: Asking) => frame.type === 'bye' || (frame.type === 'publish' && frame.source === 'client');
 const isLast = ({ type }: Asking) => type === 'bye' || type === 'activity';
 
 function noAnswer(message: string): PresenceError {

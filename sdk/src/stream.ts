@@ -32,6 +32,7 @@ const SETTLED = 10_000; // ms after which a connection counts as stable
 const GRACE = 10_000; // ms for which the node keeps the device's session after a lost connection, less a safety margin
 const RENEW_AGAIN = 10_000; // ms between attempts to renew a token
 const ERRAND_AGAIN = 1_000; // the most ms until an errand whose connection was lost gets its attempt
+const LAST_ERRAND = ANSWER + 5_000; // ms for a sign-out from the background: past an address that hangs, but within a tab's timeout
 const ENDED = 'ended'; // names a session that cannot be resumed, so that the node knows that the client has states
 const MAX_REFUSALS = 3;
 const WRITES = ['publish', 'watch', 'unwatch', 'bye']; // frames that carry the time at which they were sent
@@ -255,14 +256,25 @@ export class Stream {
    */
   async signOut(): Promise<void> {
     const { status } = this.state;
-    if (this.#background ? status !== 'ended' && (this.device ?? this.#farewell) : status === 'connected' || status === 'connecting') {
-      const told = this.#requests.add({ type: 'bye' }, status === 'connected' || this.#background ? ANSWER : Infinity);
-      this.#farewell = undefined;
-      if (this.#requests.dropFarewell()) this.#restart();
-      this.#sendErrand(told);
-      await told.catch(() => {});
+    if (status === 'ended') return;
+    this.#background ||= this.#returning && !!this.device; // the node has not heard of the return yet
+    if (this.#background) await this.#signOutOfBackground();
+    else if (status !== 'waiting') {
+      const told = this.#requests.add({ type: 'bye' }, status === 'connected' ? ANSWER : Infinity);
+      this.#pump();
+      await told.catch(() => {}); // the grace period ends the device instead
     }
     this.stop();
+  }
+
+  // No grace period ends a device in the background, so each address gets an attempt, and the app hears of a failure.
+  async #signOutOfBackground(): Promise<void> {
+    if (!this.device && !this.#farewell) return;
+    const told = this.#requests.add({ type: 'bye' }, LAST_ERRAND);
+    this.#farewell = undefined;
+    if (this.#requests.dropFarewell() || this.state.status === 'waiting') this.#restart();
+    this.#sendErrand(told);
+    await told.catch((err: PresenceError) => err.code === 'ended' || this.#o.on.error(err));
   }
 
   /** Closes the connection. The device stays present for the tenant's grace period. */

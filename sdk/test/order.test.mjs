@@ -69,6 +69,19 @@ test('a refused publish is not repeated behind a bye', async () => {
   assert.equal(script.of('publish').length, 1);
 });
 
+test('the device is not restored while a refused bye waits to be repeated', async () => {
+  const { client, script } = await scripted({ present: true, server: ['https://one.test', 'https://two.test'] });
+  const { answer } = script;
+  script.answer = ({ id }) => ({ type: 'error', id, code: 'outcome_unknown', message: '', retryAfterMs: 1000 });
+  const signedOut = client.signOut();
+  await pass(100);
+  script.answer = answer;
+  script.socket.end(4503);
+  await pass(1100);
+  await signedOut;
+  assert.deepEqual([script.of('publish'), script.of('bye')].map((frames) => frames.map(({ socket }) => socket)), [[0], [0, 1]]);
+});
+
 /** An Api whose requests get these answers, each [status, body, time]; `asked` has them as "method path sentAt". */
 function answering(...answers) {
   const asked = [];

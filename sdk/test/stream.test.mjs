@@ -532,6 +532,37 @@ test('in the background, connects only to publish and to sign out', async () => 
   assert.deepEqual(said(), ['farewell', 'hello', 'preferred', 'hello', 'bye']);
 });
 
+for (const from of ['the background', 'the way back']) {
+  // A phone whose node cannot be reached, and so may still keep it as Away.
+  const stranded = async (options) => {
+    const p = await phone(options);
+    await p.client.background(3_600_000);
+    p.script.up = false;
+    if (from === 'the way back') p.client.wake();
+    await pass(20_000);
+    p.said();
+    return p;
+  };
+
+  test(`a sign-out from ${from} gets past an address that hangs`, async () => {
+    const { client, script, said, errors } = await stranded({ server: ['https://one.test', 'https://two.test'] });
+    script.up = script.silent = true;
+    const signedOut = client.signOut();
+    await pass(9000);
+    script.silent = false;
+    await pass(3000);
+    await signedOut;
+    assert.deepEqual([said(), errors], [['hello', 'hello', 'bye'], []]);
+    assert.equal(script.of('hello').at(-1).availability, undefined);
+  });
+
+  test(`a sign-out from ${from} that reaches no node is reported`, async () => {
+    const { client, errors } = await stranded();
+    await client.signOut();
+    assert.deepEqual([errors, client.state.status], [['no_answer'], 'ended']);
+  });
+}
+
 test('a new state ends the background without the old one', async () => {
   const { client, script, said } = await phone();
   script.resumes = true;
