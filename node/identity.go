@@ -112,6 +112,18 @@ func (h *identityHost) Vouches(applicants []string) error {
 	return reach.Vouches(h.node.answers() == nil)
 }
 
+// CaughtUp also asks whom the node reaches, because nothing is out of sync once the members that had the users are gone.
+func (h *identityHost) CaughtUp() bool {
+	n := h.node
+	table := n.actors.Table()
+	self, joined := table.Member(n.self.ID)
+	if !joined || !self.Owns() || !n.roster.Known() || n.replicator.Status().OutOfSync > 0 {
+		return false
+	}
+	reach := n.reach()
+	return !reach.LacksUsers() && n.actors.Table() == table
+}
+
 func (h *identityHost) Reached(id string) bool { return h.node.cluster.peers.HasMet(id) }
 
 func (h *identityHost) Ask(ctx context.Context, id string, question []byte) ([]byte, error) {

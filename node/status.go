@@ -101,8 +101,14 @@ func (n *Node) reach(applicants ...string) serving.Reach {
 	r := serving.Reach{Members: len(present), Expect: int(n.status.expect.Load())}
 	r.Behind = n.self.Roles&topology.Presence != 0 && !n.roster.Filled()
 	for _, m := range present {
-		if m.Roles&topology.Presence != 0 {
-			r.Stores++
+		if m.Roles&topology.Presence == 0 {
+			continue
+		}
+		r.Stores++
+		if n.identity.LacksUsers(m.ID) {
+			r.Newcomers++
+		} else if n.actors.Cluster().Silent(m.ID) {
+			r.Silent++
 		}
 	}
 	for _, e := range n.roster.Members() {

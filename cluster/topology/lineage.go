@@ -30,6 +30,8 @@ type Identity struct {
 	Final bool `json:"final,omitempty"`
 	// Filled means that this node is a member: it has founded the cluster, or a member has checked and filled it.
 	Filled bool `json:"filled,omitempty"`
+	// LacksUsers means that this node has joined a cluster with data, and has yet to fetch the users that it is to store.
+	LacksUsers bool `json:"lacksUsers,omitempty"`
 
 	Restored int64     `json:"restored,omitempty"`        // when the data was restored from a backup
 	Replaced ClusterID `json:"replaced,omitempty,string"` // the cluster whose directory that restore has replaced
@@ -72,12 +74,13 @@ const (
 	flagFilled = 1 << iota
 	flagInherited
 	flagFinal
+	flagLacksUsers
 
 	badgeSize = 1 + 4*8
 )
 
 func (a Identity) flags() (flags byte) {
-	for bit, set := range []bool{a.Filled, a.Inherited, a.Final} {
+	for bit, set := range []bool{a.Filled, a.Inherited, a.Final, a.LacksUsers} {
 		if set {
 			flags |= 1 << bit
 		}
@@ -104,5 +107,6 @@ func IdentityFromBadge(badge string) Identity {
 	return Identity{
 		ID: ClusterID(number(0)), Founded: int64(number(1)), Restored: int64(number(2)), Replaced: ClusterID(number(3)),
 		Filled: b[0]&flagFilled != 0, Inherited: b[0]&flagInherited != 0, Final: b[0]&flagFinal != 0,
+		LacksUsers: b[0]&flagLacksUsers != 0,
 	}
 }

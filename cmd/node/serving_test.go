@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/cluster/topology"
 	"rollcall/test/nodetest"
 	"rollcall/test/testkit"
 )
@@ -154,4 +156,45 @@ func TestEmptyNodesJoinAMemberThatHasRestartedAloneOnlyIfNoOtherDiskIsLeft(t *te
 	for _, m := range []*member{empty("n3"), second, old} {
 		nodetest.AwaitReady(t, m.URL)
 	}
+}
+
+func TestNewcomersDoNotServeWithoutTheMemberThatHasTheUsers(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	all := servingCluster(t, dir, "n1", "n2", "n3")
+	token := nodetest.Token(t, all[0].URL, "alice")
+	for _, m := range all {
+		testkit.Must(t, m.Signal(syscall.SIGSTOP)) // so that none outlives another
+	}
+	for _, m := range all {
+		m.Kill()
+	}
+	restart := func(name string, args ...string) *member {
+		return joined(t, dir, name, append(args, "--name="+name, "--gossip-listen=127.0.0.1:0")...)
+	}
+	identities := []string{filepath.Join(dir, "n2"), filepath.Join(dir, "n3")}
+	for _, data := range identities { // as if they had been stopped while they were fetching
+		record, err := topology.ReadLineage(data)
+		testkit.Must(t, err)
+		record.LacksUsers = true
+		testkit.Must(t, record.Write(data))
+	}
+	second := restart("n2")
+	third := restart("n3", "--join="+second.Gossip)
+	for _, m := range []*member{second, third} {
+		m.awaitRefusal(t, token, "have not fetched all users yet: this node does not reach n1,")
+	}
+
+	first := restart("n1", "--join="+second.Gossip)
+	testkit.Must(t, testkit.Poll(testkit.MaxWait, func() error {
+		for _, data := range identities {
+			if record, err := topology.ReadLineage(data); err != nil || record.LacksUsers {
+				return fmt.Errorf("%s has %+v, %w", data, record, err)
+			}
+		}
+		return nil
+	}))
+	first.Kill()
+	testkit.AwaitText(t, func() string { return tool(t, "members", "--admin", second.Admin) }, "dead")
+	nodetest.AwaitReady(t, second.URL)
 }

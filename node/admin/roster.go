@@ -110,7 +110,7 @@ func (v *clusterView) awaitFilled(ctx context.Context) bool {
 		if joined && self.Roles&topology.Presence == 0 {
 			return false
 		}
-		if self.Owns() && v.Roster.Known() && v.Copies().OutOfSync == 0 {
+		if self.Owns() && v.Roster.Known() && !v.Identity().LacksUsers && v.Copies().OutOfSync == 0 {
 			v.updateRoster() // first, because a node also counts as caught up when the member that it waited for has gone
 			v.Roster.SetFilled(true)
 			return true

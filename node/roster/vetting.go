@@ -40,6 +40,8 @@ type Host interface {
 	CheckUserIDs(userids.Settings) error
 	// Vouches returns an error if the node knows too little to fill the empty nodes at the given peer addresses.
 	Vouches(applicants []string) error
+	// CaughtUp reports whether the node has fetched all users that it is to store, from members that had them.
+	CaughtUp() bool
 
 	// Reached reports whether a connection to a node's data port has succeeded.
 	Reached(id string) bool

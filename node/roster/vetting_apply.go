@@ -61,6 +61,7 @@ func (k *Keeper) meeting() bool {
 func (k *Keeper) step(ctx context.Context) {
 	k.save()
 	k.followOlder()
+	k.followUsers()
 	v, own := k.view(), k.Identity()
 	k.observe(ctx, v)
 	to, err := sponsors(own, v.others())
@@ -82,6 +83,14 @@ func (k *Keeper) step(ctx context.Context) {
 	case k.mayFound(v):
 		k.set(k.found(own))
 		k.cfg.Log.Info("no node that was found has a cluster's data, so a new cluster begins", "identity", k.Identity().ID.String())
+	}
+}
+
+// followUsers announces when a newcomer has fetched its users.
+func (k *Keeper) followUsers() {
+	if own := k.Identity(); own.Filled && own.LacksUsers && k.cfg.Host.CaughtUp() {
+		own.LacksUsers = false
+		k.set(own)
 	}
 }
 
@@ -195,6 +204,8 @@ func (k *Keeper) apply(ctx context.Context, v *view, members []topology.Member) 
 	if err != nil {
 		return err
 	}
+	newcomer := !k.IsMember(sponsor)
+	d.Identity.LacksUsers = own.LacksUsers || newcomer && d.mayHaveUsers() && k.cfg.Self.Roles&topology.Presence != 0
 	// New nodes that take restored data in must not merge with a directory from before that restore.
 	d.Identity.Final = d.Identity.Final || !d.Identity.Inherited && (own.Restored != 0 || own.Final)
 	if own.ID == 0 && d.Identity.Established() {
@@ -202,7 +213,7 @@ func (k *Keeper) apply(ctx context.Context, v *view, members []topology.Member) 
 		bound.Filled = false
 		k.set(bound)
 	}
-	if !k.IsMember(sponsor) {
+	if newcomer {
 		if err := k.fill(ctx, v, append([]string{sponsor.ID}, d.Stores...)); err != nil {
 			return err
 		}
@@ -300,7 +311,7 @@ func (k *Keeper) Answer(_ context.Context, question []byte) ([]byte, error) {
 	if i < 0 || !own.Record.Filled || k.superseded(v) != nil {
 		return nil, errors.New("it cannot check this node now")
 	}
-	d, applicant := decision{Identity: own.Record.Identity, Stores: k.stores()}, others[i]
+	d, applicant := decision{Identity: own.Record.Identity, Stores: k.stores(), HasData: own.HasData}, others[i]
 	d.Admitted = slices.ContainsFunc(h.Admitted(), func(m topology.Member) bool { return m.ID == a.Node && m.Roles != 0 })
 	doubt := h.Vouches(emptyAddresses(v))
 	switch err := h.CheckUserIDs(a.UserIDs); {

@@ -157,7 +157,13 @@ type decision struct {
 	Refusal  *refusal          `json:"refusal,omitempty"`
 	Identity topology.Identity `json:"identity"`
 	Stores   []string          `json:"stores"`   // the ids of the members that store users
+	HasData  bool              `json:"hasData"`  // the member stores something that users or operators have written
 	Admitted bool              `json:"admitted"` // the member already works with the applicant
+}
+
+// mayHaveUsers reports whether the cluster may store users. The member that has decided need not store any itself.
+func (d *decision) mayHaveUsers() bool {
+	return d.HasData || d.Identity.LacksUsers || d.Identity.Established()
 }
 
 // related reports whether two nodes have been members of one cluster before.

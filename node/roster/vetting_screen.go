@@ -87,6 +87,16 @@ func (k *Keeper) IsMember(m topology.Member) bool {
 	return !tooOld(m) && k.standing(k.Self(), m) == fellow
 }
 
+// LacksUsers reports whether a member, which may be this node, has yet to fetch its users.
+func (k *Keeper) LacksUsers(id string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if id == k.cfg.Self.ID {
+		return k.record.LacksUsers
+	}
+	return slices.ContainsFunc(k.list, func(m topology.Member) bool { return m.ID == id && identityOf(m).LacksUsers })
+}
+
 // Refuse returns the reason why gossip must not take m into its list, or nil.
 func (k *Keeper) Refuse(m topology.Member, gossipAddr string) error {
 	self := k.Self()

@@ -519,3 +519,30 @@ func TestLostAnswerDelaysAStartOnlyBriefly(t *testing.T) {
 		}
 	})
 }
+
+func TestNewcomerLacksUsersUntilItHasCaughtUp(t *testing.T) {
+	inWorld(t, func(w *world) {
+		fetching := func(n *node) { n.fetching = true }
+		want := func(when string, lacks bool, n *node) {
+			t.Helper()
+			for _, judge := range w.nodes {
+				if judge.up && judge.LacksUsers(n.self.ID) != lacks {
+					t.Errorf("%s, %s does not say %v of %s", when, judge.self.ID, lacks, n.self.ID)
+				}
+			}
+		}
+		first := w.start(w.add(1)...)[0]
+		early := w.start(w.add(1, fetching, seeking(first))...)[0]
+		want("in a cluster without data", false, early)
+
+		first.rows["data"] = true
+		late := w.start(w.add(1, fetching)...)[0]
+		want("after the join", true, late)
+		want("without the role", false, w.start(w.add(1, fetching, gateway)...)[0])
+		w.start(late)
+		want("after a restart", true, late)
+		late.fetching = false
+		w.run(time.Second)
+		want("after it has caught up", false, late)
+	})
+}

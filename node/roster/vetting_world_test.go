@@ -40,6 +40,7 @@ type node struct {
 	noRoster, dnsSeeds, takesPart bool
 	members                       []string
 	unanswered                    int  // how many of its next questions get no answer
+	fetching                      bool // it has not caught up with the members' users
 	behind                        bool // gossip has yet to report what its search has found
 }
 
@@ -167,6 +168,7 @@ func (w *world) byID(id string) *node {
 func (n *node) Roster() []string                      { return slices.Clone(n.roster) }
 func (n *node) HasData() bool                         { return len(n.rows) > 0 }
 func (n *node) Vouches([]string) error                { return n.doubt }
+func (n *node) CaughtUp() bool                        { return !n.fetching }
 func (n *node) Announce(topology.Member)              {}
 func (n *node) Reached(id string) bool                { return n.w.byID(id).closed == n.closed }
 func (n *node) CheckUserIDs(s userids.Settings) error { return s.Check(n.UserIDs().Schemes) }

@@ -13,6 +13,9 @@ type Reach struct {
 	Stores  int      // those of them that store users
 	Away    []Absent // the members that store users and take no part, unless they are replaced or forgotten
 
+	Newcomers int // those of Stores that have yet to fetch their users
+	Silent    int // the others of Stores that do not answer at present
+
 	// Behind means that this node stores users, and has not caught up with the other members since its start or a pause.
 	Behind bool
 	// Expect is the operator's minimum for Members, or 0. With 1, a single member that stores users is always enough.
@@ -55,7 +58,17 @@ func (r *Reach) Least() int {
 	return r.Expect
 }
 
-var errNoStore = errors.New("this gateway reaches no member that stores users. Start one, or mend the network")
+// LacksUsers reports whether only newcomers answer, while another member may have users that they have not fetched. They would
+// serve those users without their blocks and consent.
+func (r *Reach) LacksUsers() bool {
+	onlyNewcomers := r.Newcomers > 0 && r.Newcomers+r.Silent == r.Stores
+	return onlyNewcomers && (r.Silent > 0 || slices.ContainsFunc(r.Away, func(a Absent) bool { return !a.Outlived }))
+}
+
+var (
+	errNoStore   = errors.New("this gateway reaches no member that stores users. Start one, or mend the network")
+	errNewcomers = errors.New("the members that answer are new, and have not fetched all users yet")
+)
 
 // shortage returns an error if the node reaches too few members. answering means that it has served until now.
 func (r *Reach) shortage(answering bool) error {
@@ -64,6 +77,10 @@ func (r *Reach) shortage(answering bool) error {
 		return errNoStore
 	case r.Stores == 1 && r.Expect != 1 && !r.oneStoreSuffices(answering):
 		return r.errAway()
+	case r.Expect != 1 && r.LacksUsers() && r.Silent > 0:
+		return fmt.Errorf("%w. Start the others, or mend the network", errNewcomers)
+	case r.Expect != 1 && r.LacksUsers():
+		return fmt.Errorf("%w: %w", errNewcomers, r.errAway())
 	case r.Members < r.Expect:
 		return fmt.Errorf("this node sees %d members and expects %d. Start the others, mend the network, or lower the setting expect. "+
 			"Kubernetes starts them only with podManagementPolicy Parallel", r.Members, r.Expect)
