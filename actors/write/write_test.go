@@ -1,4 +1,4 @@
-package write
+package write_test
 
 import (
 	"reflect"
@@ -6,14 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"rollcall/actors/write"
 	"rollcall/messages"
 	"rollcall/presence"
 )
 
 func TestLocalAndRemoteOwnersReceiveTheSamePublish(t *testing.T) {
-	out := Outgoing{
-		Publish: Publish{Device: "phone", Received: time.Unix(5, 6)},
-		Origin:  Origin{Gateway: "n1#1", Attached: 7, Again: true, Known: presence.Stamp{Version: 9, Node: 10}},
+	out := write.Outgoing{
+		Publish: write.Publish{Device: "phone", Received: time.Unix(5, 6)},
+		Origin:  write.Origin{Gateway: "n1#1", Attached: 7, Again: true, Known: presence.Stamp{Version: 9, Node: 10}},
 	}
 	var everyRune strings.Builder // includes the characters that stand for line breaks on the wire
 	for c := range rune(0x10000) {
@@ -31,11 +32,11 @@ func TestLocalAndRemoteOwnersReceiveTheSamePublish(t *testing.T) {
 		presence.Block{},
 	} {
 		out.Mutations = []presence.Mutation{{Op: presence.Put, Key: "k", Value: v, Expires: 4, MustExist: true, IdleAfter: time.Minute, Repeat: true}}
-		local := out.Message(FromStamp(presence.Stamp{Version: 11, Node: 12})).(*Message)
+		local := out.Message(write.FromStamp(presence.Stamp{Version: 11, Node: 12})).(*write.Message)
 		sent := *local
 		sent.Mutations = out.Mutations
-		for _, m := range []*Message{local, &sent} {
-			if remote, err := FromWire(m.Wire().(*messages.Publish)); err != nil || !reflect.DeepEqual(local, remote) {
+		for _, m := range []*write.Message{local, &sent} {
+			if remote, err := write.FromWire(m.Wire().(*messages.Publish)); err != nil || !reflect.DeepEqual(local, remote) {
 				t.Errorf("a publish of a %T arrives differently at another node (error: %v)", v, err)
 			}
 		}

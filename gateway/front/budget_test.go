@@ -10,12 +10,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
+	"rollcall/actors/actortest"
 	"rollcall/gateway/auth"
 	"rollcall/gateway/front"
 	"rollcall/internal/limit"
 	"rollcall/messages"
 	"rollcall/presence"
-	"rollcall/test/nodetest/inprocess"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,16 +34,16 @@ func userN(t presence.TenantID, n int) presence.UserID {
 // policy of small quotas.
 func frontAt(t *testing.T, l front.Limits) (*front.Front, *time.Time) {
 	t.Helper()
-	n := inprocess.Start(t, inprocess.Options{})
+	system := actortest.Start(t).System
 	p := presence.DefaultPolicy(home)
 	p.Quotas.TargetsHour, p.Quotas.TargetsDay, p.Quotas.TenantPublishPerUser = 3, 4, 2
-	if _, err := n.Front.Actors.SetPolicy(t.Context(), p); err != nil {
+	if _, err := system.SetPolicy(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
 	now := time.Date(2026, 11, 22, 9, 0, 0, 0, time.UTC)
-	c := n.Front.Config
-	c.Now, c.Limits, c.Registerer, c.Log = func() time.Time { return now }, l, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)
-	return front.New(c), &now
+	return front.New(front.Config{
+		Actors: system, Now: func() time.Time { return now }, Limits: l, Registerer: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
+	}), &now
 }
 
 func TestNumberOfDistinctTargetsIsLimited(t *testing.T) {
