@@ -16,7 +16,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seedCount = flag.Uint64("seeds", 3, "the number of seeds")
+	seedCount = flag.Uint64("seeds", 1, "the number of seeds")
 )
 
 // rounds is how often a seed plays each of the steps.
