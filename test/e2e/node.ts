@@ -15,6 +15,7 @@ export { freePorts };
 const START_TIME = 30_000;
 
 export class Node {
+  starts = 0;
   private child?: ChildProcess;
   private output = '';
 
@@ -37,6 +38,7 @@ export class Node {
   async run(program = rollcall): Promise<void> {
     const child = spawn(program, this.args, { stdio: ['ignore', 'pipe', 'pipe'] });
     this.child = child;
+    this.starts++;
     child.stdout!.on('data', (text) => (this.output += text));
     child.stderr!.on('data', (text) => (this.output += text));
     const failed = once(child, 'exit').then(() => Promise.reject(new Error(`the node ended:\n${this.output}`)));

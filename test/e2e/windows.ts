@@ -90,7 +90,9 @@ export const test = base.extend<{ open: Open; node: Node }>({
     });
     for (const window of opened) {
       await window.page.context().close();
-      expect(window.problems, 'errors in the console').toEqual([]);
+      // A node that starts again answers 503 for a moment, and an open page may ask just then.
+      const unexpected = window.problems.filter((text) => node.starts === 1 || !text.includes('status of 503'));
+      expect(unexpected, 'errors in the console').toEqual([]);
     }
   },
 });
